@@ -119,7 +119,7 @@ func (b *backends) failsOpen(r Record) bool {
 // backend returns the container as the traffic system sees it.
 func (b *backends) backend(r Record) traffic.Backend {
 	out := traffic.Backend{
-		ContainerID: r.ID, Name: r.Name, Replica: string(r.Replica), Hostname: r.TaskHostname,
+		ContainerID: r.ID, Name: r.Name, Replica: string(r.Replica), Hostname: r.TaskHostname, ComposeName: r.Compose().Name(),
 		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, Slot: r.Slot, NodeID: r.NodeID,
 		NotReadyNames: r.NotReadyNames, FailOpen: r.FailOpen, KeepConnections: r.KeepConnections,
 		Software: software.Of(r.Image, r.Args),

@@ -36,6 +36,7 @@ type eventLog struct{ *events.Log }
 func (e eventLog) publish(r Record, action dockerevents.Action, extra ...string) {
 	attributes := make(map[string]string, len(r.Config.Labels)+4)
 	maps.Copy(attributes, r.Config.Labels)
+	maps.Copy(attributes, r.Compose().Labels(r.Config.Labels))
 	attributes["image"], attributes["name"] = r.Image, r.Name
 	for i := 0; i+1 < len(extra); i += 2 {
 		attributes[extra[i]] = extra[i+1]

@@ -107,7 +107,7 @@ func (reg *registry) reservePorts(c *Container) error {
 	return nil
 }
 
-// find returns the container with that ID, name, alias (web.1, or web if one task of it runs
+// find returns the container with that ID, name, alias (web.1, shop-web-1, or web if one task of it runs
 // here), or unique prefix of the ID. As in Docker a name comes before a prefix: a service may be
 // called "cafe". A task's ID finds nothing, or `docker inspect TASK` would show the container.
 func (reg *registry) find(ref string) (*Container, error) {
@@ -117,7 +117,7 @@ func (reg *registry) find(ref string) (*Container, error) {
 	if c, ok := reg.containers[ref]; ok {
 		return c, nil
 	}
-	var byPrefix, bySlot, byService []*Container
+	var byPrefix, bySlot, byService, byComposeName []*Container
 	for _, c := range reg.containers {
 		rec := c.record()
 		switch {
@@ -127,6 +127,8 @@ func (reg *registry) find(ref string) (*Container, error) {
 			bySlot = append(bySlot, c)
 		case rec.TaskID != "" && rec.ServiceName == ref && rec.State.Live():
 			byService = append(byService, c)
+		case ref != "" && rec.Compose().Name() == ref:
+			byComposeName = append(byComposeName, c)
 		case ref != "" && strings.HasPrefix(c.id, ref):
 			byPrefix = append(byPrefix, c)
 		}
@@ -142,6 +144,8 @@ func (reg *registry) find(ref string) (*Container, error) {
 		return nil, fault.Invalid("multiple IDs found with provided prefix: %s", ref)
 	case len(byService) > 1:
 		return nil, severalTasks(ref, byService)
+	case len(byComposeName) > 0:
+		return newest(byComposeName), nil
 	}
 	return nil, cerrdefs.ErrNotFound.WithMessage("No such container: " + ref)
 }

@@ -47,6 +47,10 @@ type Snapshot struct {
 	TaskID, ServiceID, ServiceName, NodeID string
 	Slot                                   uint64
 
+	// A stack's task also has the name and labels of a container of Docker Compose.
+	ComposeName   string
+	ComposeLabels map[string]string
+
 	Standby bool // it is a canary that gets no traffic
 
 	// Config and HostConfig have defaults filled in.
@@ -112,6 +116,7 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 		Config: shownConfig(r), HostConfig: r.HostConfig, Ports: r.Ports, Args: r.Args,
 		Endpoints: r.Endpoints, Networks: a.networks.Attachments(r.RuntimeID()), HostNetwork: r.Host,
 	}
+	s.ComposeName, s.ComposeLabels = r.Compose().Name(), r.Compose().Labels(r.Config.Labels)
 	s.LogPath = s.jsonLogPath(a.jsonLogDir)
 	s.OnlyInternal = a.backends.onlyInternal(s.Networks)
 	if s.Stopping = r.Phase.Stops(); r.State.Live() {

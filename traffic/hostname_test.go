@@ -35,6 +35,7 @@ func expectName(t *testing.T, tab *Table, asker byte, name string, want ...byte)
 func TestNamesOfOneTask(t *testing.T) {
 	pg := hostname("pg")
 	standby := func(b *Backend) { *b = b.AsStandby() }
+	composed := func(b *Backend) { b.ComposeName = "Shop-db-1" }
 	client := task(99, service("client"))
 	client.Endpoints = append(client.Endpoints, Endpoint{NetworkID: "later", Addr: addr(199)})
 	for title, c := range map[string]struct {
@@ -54,6 +55,9 @@ func TestNamesOfOneTask(t *testing.T) {
 		"also an alias":              {[]Backend{task(1, alias("pg"), stacked, pg)}, "pg", []byte{1}},
 		"another service's name":     {[]Backend{task(1, pg, serving), task(2, service("pg"))}, "pg", nil},
 		"a name in a later network":  {[]Backend{task(1, pg, serving), task(2, service("pg"), serving, inNetwork("later"))}, "pg", []byte{2}},
+		"Compose's name":             {[]Backend{task(1, composed), task(2, serving)}, "shop-db-1", []byte{1}},
+		"Compose's, in an update":    {[]Backend{task(1, composed, serving), task(2, composed)}, "shop-db-1", []byte{1}},
+		"Compose's hides no alias":   {[]Backend{task(1, composed, serving), task(2, service("pg"), serving, inNetwork("later"), alias("shop-db-1"))}, "shop-db-1", []byte{2}},
 		"a slot in a stack":          {[]Backend{task(1, stacked), task(2, stacked, serving)}, "db.1", []byte{1}},
 		"a slot, during start-first": {[]Backend{task(1, serving), task(2, inSlot(1))}, "web.1", []byte{1}},
 	} {

@@ -66,6 +66,9 @@ func (c *catalogue) edit(r *record, sign int) {
 	if r.Replica != "" && !strings.HasPrefix(r.ContainerID, r.Replica) {
 		c.byName.edit(r.Replica, r, sign)
 	}
+	if r.ComposeName != "" {
+		c.byName.edit(strings.ToLower(r.ComposeName), r, sign)
+	}
 	if r.Hostname.Name != "" {
 		c.byName.edit(r.Hostname.Name, r, sign)
 	}

@@ -38,6 +38,7 @@ const (
 	byCanary
 	byCanaryAlias
 	byHostname
+	byComposeName
 )
 
 func (r *record) match(e Endpoint, q query) match {
@@ -74,6 +75,8 @@ func (r *record) match(e Endpoint, q query) match {
 		return byCanaryAlias
 	case r.hasHostname(q):
 		return byHostname
+	case r.ComposeName != "" && strings.EqualFold(r.ComposeName, name):
+		return byComposeName
 	}
 	return noMatch
 }
@@ -107,7 +110,7 @@ var unknown = precedence{network: math.MaxInt, kind: byHostname}
 
 func (p precedence) compare(q precedence) int {
 	return cmp.Or(
-		compareBool(p.kind == byHostname, q.kind == byHostname), // a host name hides no other name, in any network
+		compareBool(p.kind >= byHostname, q.kind >= byHostname), // these hide no other name, in any network
 		cmp.Compare(p.network, q.network),
 		compareBool(p.foreign, q.foreign),
 		cmp.Compare(p.kind, q.kind),

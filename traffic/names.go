@@ -26,6 +26,7 @@ const shortID = 12
 //	tasks.SERVICE or .ALIAS   the same backends; with NotReadyNames also those that are starting or unhealthy
 //	canary.SERVICE or .ALIAS  its canaries that serve or are fit to; the name exists only while it has any
 //	SERVICE.SLOT, ALIAS.SLOT,
+//	STACK-SERVICE-SLOT,
 //	a task's host name        that task while its process runs; of several, those that serve
 //	CONTAINER,
 //	the ID of its replica,
@@ -35,7 +36,7 @@ const shortID = 12
 // The first network that has the name answers (see scope), even if the name has no
 // address there at the moment. If a name is ambiguous in a network, the asker's own
 // application has precedence, then a service before an alias and an alias before a
-// container. A host name counts only if nothing else has that name.
+// container. A host name or STACK-SERVICE-SLOT counts only if nothing else has that name.
 // An asker that is no backend, such as the host, sees all networks at once.
 func (t *Table) Lookup(asker netip.Addr, name string) (addrs []netip.Addr, known bool) {
 	name = strings.ToLower(strings.TrimSuffix(name, "."))

@@ -50,6 +50,7 @@ type Backend struct {
 	Name          string            `json:",omitzero"` // container name: web.1.<task id>, or the name given to run
 	TaskID        string            `json:",omitzero"` // empty for run
 	Replica       string            `json:",omitzero"` // the host name that the tasks of a Compose replica have in turn
+	ComposeName   string            `json:",omitzero"` // what Docker Compose would call a stack's task: shop-web-1
 	Hostname      Hostname          `json:",omitzero"`
 	ServiceID     string            `json:",omitzero"`
 	ServiceName   string            `json:",omitzero"`

@@ -161,7 +161,7 @@ func (q *containerQuery) matches(c executor.Snapshot) bool {
 	if !c.State.Up() && !q.all && q.limit == 0 {
 		return false
 	}
-	if !q.filters.Match("name", c.Name) && !q.filters.Match("name", "/"+c.Name) {
+	if !slices.ContainsFunc(listedNames(c), q.matchesName) {
 		return false
 	}
 	if q.filters.Contains("id") && !slices.ContainsFunc(q.filters.Get("id"), func(prefix string) bool { return strings.HasPrefix(c.ID, prefix) }) {
@@ -180,6 +180,10 @@ func (q *containerQuery) matches(c executor.Snapshot) bool {
 		return false
 	}
 	return q.filters.ExactMatch("health", healthName(c)) && q.matchesVolume(c) && q.matchesNetwork(c) && q.matchesPort(c)
+}
+
+func (q *containerQuery) matchesName(name string) bool {
+	return q.filters.Match("name", name) || q.filters.Match("name", strings.TrimPrefix(name, "/"))
 }
 
 // healthName returns a container's health status as the filter names it.

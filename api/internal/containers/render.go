@@ -32,7 +32,7 @@ import (
 func containerSummary(c executor.Snapshot, image string, names func(string) string, now time.Time) *container.Summary {
 	sum := &container.Summary{
 		ID:              c.ID,
-		Names:           []string{"/" + c.Name},
+		Names:           listedNames(c),
 		Image:           image,
 		ImageID:         c.ImageID,
 		Command:         commandLine(c.Args),
@@ -49,6 +49,14 @@ func containerSummary(c executor.Snapshot, image string, names func(string) stri
 		sum.HostConfig.Annotations = c.HostConfig.Annotations
 	}
 	return sum
+}
+
+// listedNames returns a container's names in lists. Clients show the first.
+func listedNames(c executor.Snapshot) []string {
+	if c.ComposeName == "" {
+		return []string{"/" + c.Name}
+	}
+	return []string{"/" + c.Name, "/" + c.ComposeName}
 }
 
 // containerStatus returns the STATUS column of `docker ps`.
@@ -92,6 +100,7 @@ func shownLabels(c executor.Snapshot) map[string]string {
 	if c.Config != nil {
 		maps.Copy(labels, c.Config.Labels)
 	}
+	maps.Copy(labels, c.ComposeLabels)
 	if c.TaskID != "" {
 		maps.Copy(labels, map[string]string{
 			"com.docker.swarm.node.id":      c.NodeID,
@@ -321,7 +330,7 @@ func dnsNames(c executor.Snapshot, e executor.Endpoint) []string {
 	if c.Config != nil {
 		names = append(names, c.Config.Hostname)
 	}
-	return appendNew(nil, names...)
+	return appendNew(nil, append(names, c.ComposeName)...)
 }
 
 // appendNew appends the names that are neither empty nor in the list already.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"satld/healthcheck"
+	"satld/internal/composename"
 	"satld/internal/condition"
 	"satld/internal/preset"
 	"satld/internal/replica"
@@ -64,8 +65,17 @@ func (r *Record) SetServiceLabels(labels map[string]string) error {
 	r.ReplaceLimited = labels[healthcheck.LabelReplaceParallelism] != ""
 	r.Requires, r.Stack = labels[healthcheck.LabelRequires], labels[swarmspec.LabelStack]
 	r.After = labels[swarmspec.LabelAfter]
+	r.Key = labels[composename.LabelKey]
 	r.Ports = swarmspec.SetProxyProtocol(r.Ports, labels)
 	return nil
+}
+
+// Compose returns the container's place in its stack, which only a task has.
+func (r Record) Compose() composename.Task {
+	if r.TaskID == "" {
+		return composename.Task{}
+	}
+	return composename.Task{Stack: r.Stack, Service: r.ServiceName, Key: r.Key, Slot: r.Slot}
 }
 
 // SetFailing records why the checks for ejection fail, or "". It records nothing while ejection is off.

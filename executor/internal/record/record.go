@@ -63,6 +63,7 @@ type Record struct {
 	Requires       string        `json:",omitempty"` // service label satl.health.requires
 	After          string        `json:",omitempty"` // service label satl.start.after
 	Stack          string        `json:",omitempty"` // in which the names of required services are looked up first
+	Key            string        `json:",omitempty"` // service label satl.stack.service
 	Host           bool          // uses the host's own network stack
 
 	Eject           bool `json:",omitempty"` // service label satl.traffic.eject

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package composename derives the name and labels by which tools find a stack's task as a container of Docker Compose.
+// They are not in its spec, where they would replace the tasks of deployed projects.
+//
+// Rules: docs/reference/compose-keys.md.
+package composename
+
+import (
+	"cmp"
+	"maps"
+	"strconv"
+	"strings"
+)
+
+// Docker Compose's labels. Tasks must never get com.docker.compose.config-hash or com.docker.compose.oneoff: by
+// these it selects the containers that it starts, replaces and removes.
+const (
+	labelProject = "com.docker.compose.project"
+	labelService = "com.docker.compose.service"
+	labelNumber  = "com.docker.compose.container-number"
+	labelVersion = "com.docker.compose.version"
+)
+
+// LabelKey has the name of a service in its stack's file, if its own name does not end with that.
+const LabelKey = "satl.stack.service"
+
+// Task is what the name and labels depend on. Without a Stack, it has neither.
+type Task struct {
+	Stack, Service string
+	Key            string // the value of LabelKey
+	Slot           uint64
+}
+
+func (t Task) key() string { return cmp.Or(t.Key, strings.TrimPrefix(t.Service, t.Stack+"_")) }
+
+// number returns the number of the replica. A global service has no slots, and a job counts them from 0.
+func (t Task) number() string { return strconv.FormatUint(max(t.Slot, 1), 10) }
+
+// Name returns a name such as shop-web-1.
+func (t Task) Name() string {
+	if t.Stack == "" {
+		return ""
+	}
+	return t.Stack + "-" + t.key() + "-" + t.number()
+}
+
+// Labels returns the labels to show in addition to the container's own.
+func (t Task) Labels(own map[string]string) map[string]string {
+	if t.Stack == "" {
+		return nil
+	}
+	labels := map[string]string{labelProject: t.Stack, labelService: t.key(), labelNumber: t.number()}
+	// The user's own values stay, but not those that Docker Compose has built into the image.
+	if own[labelVersion] == "" {
+		maps.DeleteFunc(labels, func(name, _ string) bool { return own[name] != "" })
+	}
+	return labels
+}
