@@ -34,17 +34,20 @@ var importKinds = []importer.Kind{importer.Config, importer.Secret, importer.Net
 func extendImport(root *cobra.Command, docker command.Cli) {
 	c := find(root, "import")
 	image := c.RunE
-	c.Use = "import --from SOURCE [OPTIONS] [SERVICE|STACK...]\n  satl import [OPTIONS] FILE|URL|- [REPOSITORY[:TAG]]"
+	c.Use = "import --from SOURCE [OPTIONS] [SERVICE|STACK|PROJECT...]\n  satl import [OPTIONS] FILE|URL|- [REPOSITORY[:TAG]]"
 	c.Short = "Import services from a Docker Swarm or SatL node, or an image from a tarball"
 	c.Long = `Copy services from a Docker Swarm or SatL manager to satld, with the configs, secrets, networks, volumes and
 images that they need. Without names, copy all services, configs, secrets and networks.
+
+Of a Docker Compose project, copy the named volumes, for 'satl compose up'. That source need not be a swarm.
 
 Nothing that satld already has is changed, so an import can be repeated and continues where it was interrupted.
 The exit code is 1 if something could not be imported.
 
 Without --from, create an image from a tarball, as 'satl image import'.`
 	c.Example = `  satl import --from unix:///var/run/docker.sock --dry-run
-  satl import --from ssh://root@old.example.com --stop-source shop`
+  satl import --from ssh://root@old.example.com --stop-source shop
+  satl import --from unix:///var/run/docker.sock wiki`
 	flags := c.Flags()
 	from := flags.String("from", "", "Import services from this daemon: an address (unix://, tcp://, ssh://) or a Docker context")
 	dryRun := flags.Bool("dry-run", false, "With --from, only show what would be imported and what will differ")

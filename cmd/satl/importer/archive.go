@@ -3,6 +3,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,11 +20,11 @@ import (
 
 // importVolume creates a volume on satld with the files of an archive. If it fails, satld has no volume.
 func (i *Importer) importVolume(ctx context.Context, v *volume.Volume, archive io.Reader) error {
-	query := url.Values{"label": {importedLabel + "=" + i.src.Info.Swarm.NodeID}}
+	query := url.Values{"label": {importedLabel + "=" + cmp.Or(i.src.Info.Swarm.NodeID, i.src.Info.ID)}}
 	if len(i.usersOf(v.Name)) > 0 {
 		query.Add("label", pendingLabel+"=true")
 	}
-	for name, value := range v.Labels {
+	for name, value := range volumeLabels(v) {
 		if name != importedLabel && name != pendingLabel {
 			query.Add("label", name+"="+value)
 		}

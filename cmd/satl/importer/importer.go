@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// importedLabel is set on imported volumes, to the ID of the source's node.
+	// importedLabel is set on imported volumes, to the ID of the source's node, or of its daemon outside a swarm.
 	importedLabel = "satl.import.source"
 	// pendingLabel is set on an imported volume until satld has a service that uses it. Until then, the source may
 	// continue with its own data, so the next import copies it again.
@@ -62,10 +62,8 @@ func (i *Importer) Plan(ctx context.Context) ([]Step, error) {
 	if i.src.Info.Swarm.NodeID == i.dst.Info.Swarm.NodeID {
 		return nil, errors.New("the source is this satld itself")
 	}
-	for _, name := range i.Options.Names {
-		if len(i.src.selected([]string{name})) == 0 {
-			return nil, fmt.Errorf("the source has no service or stack %s", name)
-		}
+	if err := i.src.checkSelection(i.Options); err != nil {
+		return nil, err
 	}
 	var volumes []satl.Volume
 	if err := i.Satld(ctx, http.MethodGet, "/volumes", nil, &volumes); err != nil {
@@ -81,6 +79,24 @@ func (i *Importer) Plan(ctx context.Context) ([]Step, error) {
 		return nil, err
 	}
 	return NewPlan(i.src, i.dst, i.Options), nil
+}
+
+// checkSelection returns an error if the options select something that the source lacks.
+func (s *Source) checkSelection(opts Options) error {
+	for _, name := range opts.Names {
+		if len(s.selected([]string{name})) == 0 && !slices.Contains(s.projects(), name) {
+			return fmt.Errorf("the source has no service or stack %s, and no such Compose project", name)
+		}
+	}
+	switch {
+	case !s.standalone():
+		return nil
+	case opts.StopSource || opts.Stopped:
+		return errors.New("the source is no swarm, so it has no services for --stop-source or --stopped: stop its containers yourself")
+	case len(opts.Names) == 0 && !opts.AllVolumes:
+		return errors.New("the source is no swarm, so only its volumes can be imported: name a Compose project, or use --all-volumes")
+	}
+	return nil
 }
 
 // readImages reads the images of the services on both sides.

@@ -16,7 +16,7 @@ import (
 
 // Options are the user's choices.
 type Options struct {
-	Names       []string // services and stacks to import; none means everything
+	Names       []string // services, stacks and Compose projects to import; none means everything
 	Skip        []Kind   // kinds of objects that the user copies
 	AllVolumes  bool     // also volumes that no service uses
 	StopSource  bool     // stop each service on the source before it starts on satld
@@ -85,12 +85,13 @@ type planner struct {
 	dst      Target
 	opts     Options
 	services []swarm.Service // to import
+	projects []string        // of Docker Compose, whose volumes to import
 	steps    []Step
 }
 
 // NewPlan returns the steps of an import in their order.
 func NewPlan(src Source, dst Target, opts Options) []Step {
-	p := planner{src: src, dst: dst, opts: opts, services: src.selected(opts.Names)}
+	p := planner{src: src, dst: dst, opts: opts, services: src.selected(opts.Names), projects: src.selectedProjects(opts)}
 	p.configs()
 	p.secrets()
 	p.networks()
@@ -100,7 +101,7 @@ func NewPlan(src Source, dst Target, opts Options) []Step {
 		p.add(p.service(s))
 	}
 	p.skipUnneeded()
-	return p.ordered()
+	return append(p.ordered(), p.leftBehind()...)
 }
 
 // skipUnneeded leaves out volumes if no service that needs them can be created: copying them would stop
@@ -331,7 +332,12 @@ func anonymous(v *volume.Volume) bool {
 
 func (p *planner) volumes() {
 	for _, v := range p.src.Volumes {
-		if !anonymous(v) && (p.opts.AllVolumes || len(p.usedBy(v.Name)) > 0) {
+		ofService := len(p.usedBy(v.Name)) > 0
+		switch {
+		case anonymous(v):
+		case !ofService && p.inProject(v):
+			p.add(p.projectVolume(v))
+		case ofService || p.opts.AllVolumes:
 			p.add(p.volume(v))
 		}
 	}
@@ -361,7 +367,10 @@ func (p *planner) volume(v *volume.Volume) Step {
 		step.Action, step.Reason = Blocked, fmt.Sprintf("the source's API cannot read volumes; import as root on its machine, or stop its services and run there: tar -C %s -c . | satl volume import %s -", v.Mountpoint, v.Name)
 	default:
 		if by := p.users(v.Name); len(by) > 0 {
-			step.Action, step.Reason = Blocked, "in use by "+strings.Join(by, ", ")+": stop them first, or use --stop-source to stop services"
+			step.Action, step.Reason = Blocked, "in use by "+strings.Join(by, ", ")+": stop them first"
+			if len(p.usedBy(v.Name)) > 0 {
+				step.Reason += ", or use --stop-source to stop services"
+			}
 		}
 	}
 	return step

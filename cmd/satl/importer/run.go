@@ -107,7 +107,7 @@ func (i *Importer) createVolume(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	_, err = i.Target.VolumeCreate(ctx, volume.CreateOptions{Name: name, Labels: v.Labels, DriverOpts: v.Options})
+	_, err = i.Target.VolumeCreate(ctx, volume.CreateOptions{Name: name, Labels: volumeLabels(v), DriverOpts: v.Options})
 	return err
 }
 

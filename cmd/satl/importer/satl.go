@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// projectLabel is what SatL has instead of stackLabel.
+	// projectLabel is what Docker Compose and SatL have instead of stackLabel.
 	projectLabel = "com.docker.compose.project"
 	// runLabel marks the services that stand for containers of `satl run` in SatL.
 	runLabel = "satl.autostart"

@@ -182,10 +182,12 @@ func (i *Importer) read(ctx context.Context, id, path string) ([]byte, error) {
 
 // removeHelpers removes what this or an interrupted import has created on the source. SatL has no filters, so
 // the labels are compared here.
-func (i *Importer) removeHelpers(ctx context.Context) error {
-	services, err := i.Source.ServiceList(ctx, swarm.ServiceListOptions{})
-	if err != nil {
-		return fmt.Errorf("remove helpers on the source: %w", err)
+func (i *Importer) removeHelpers(ctx context.Context) (err error) {
+	var services []swarm.Service
+	if !i.src.standalone() {
+		if services, err = i.Source.ServiceList(ctx, swarm.ServiceListOptions{}); err != nil {
+			return fmt.Errorf("remove helpers on the source: %w", err)
+		}
 	}
 	for _, s := range services {
 		if s.Spec.Labels[helperLabel] == "" {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package importer copies services, and what they need, from a Docker Swarm or SatL node to satld.
+// Package importer copies services, and what they need, from a Docker Swarm or SatL node to satld. Of a project
+// of Docker Compose, it copies the volumes.
 //
 // NewPlan decides from the states of both sides what to create and what will differ; it does no I/O.
 // An Importer reads the states and performs the plan.
@@ -44,6 +45,8 @@ type Source struct {
 	Elsewhere map[string][]string // other nodes with running tasks of a service, by the service's ID
 	SatL      bool                // whether it is SatL, whose API can read neither volumes nor images
 	Readable  map[string]bool     // volumes of SatL whose directories this process can read
+
+	composed []container.Summary // of Docker Compose, also those that are stopped
 }
 
 // User is a running container that has a volume.
@@ -134,18 +137,35 @@ func attachments(spec swarm.ServiceSpec) []swarm.NetworkAttachmentConfig {
 	return spec.Networks //nolint:staticcheck // deprecated, but old services have it
 }
 
-// readSource reads the state of the source.
-func readSource(ctx context.Context, c client.APIClient) (s Source, err error) {
+// standalone reports whether the daemon is in no swarm, and so has only containers and volumes.
+func (s *State) standalone() bool { return s.Info.Swarm.LocalNodeState == swarm.LocalNodeStateInactive }
+
+// readSwarm reads what only a manager has, and returns its tasks.
+func (s *Source) readSwarm(ctx context.Context, c client.APIClient) (_ []swarm.Task, err error) {
 	if s.State, err = readState(ctx, c); err != nil {
-		return s, err
+		return nil, err
 	}
 	s.Services = slices.DeleteFunc(s.Services, func(service swarm.Service) bool { return service.Spec.Labels[helperLabel] != "" })
 	cluster, err := c.SwarmInspect(ctx)
 	if err != nil {
-		return s, err
+		return nil, err
 	}
 	if s.Pools = cluster.DefaultAddrPool; len(s.Pools) == 0 {
 		s.Pools = []string{"10.0.0.0/8"}
+	}
+	return c.TaskList(ctx, swarm.TaskListOptions{})
+}
+
+// readSource reads the state of the source.
+func readSource(ctx context.Context, c client.APIClient) (s Source, err error) {
+	if s.Info, err = c.Info(ctx); err != nil {
+		return s, err
+	}
+	var tasks []swarm.Task
+	if !s.standalone() {
+		if tasks, err = s.readSwarm(ctx, c); err != nil {
+			return s, err
+		}
 	}
 	volumes, err := c.VolumeList(ctx, volume.ListOptions{})
 	if err != nil {
@@ -164,15 +184,14 @@ func readSource(ctx context.Context, c client.APIClient) (s Source, err error) {
 	if err != nil {
 		return s, err
 	}
-	tasks, err := c.TaskList(ctx, swarm.TaskListOptions{})
-	if err != nil {
+	if s.composed, err = composeContainers(ctx, c); err != nil {
 		return s, err
 	}
 	s.Users = make(map[string][]User)
 	for _, running := range containers {
 		for _, m := range running.Mounts {
 			if m.Type == mount.TypeVolume {
-				user := User{strings.TrimPrefix(strings.Join(running.Names[:min(1, len(running.Names))], ""), "/"), running.Labels["com.docker.swarm.service.id"]}
+				user := User{containerName(running), running.Labels["com.docker.swarm.service.id"]}
 				if i := slices.IndexFunc(tasks, func(t swarm.Task) bool { return t.ID == running.ID }); i >= 0 { // in SatL, which has no such label
 					user.ServiceID = tasks[i].ServiceID
 				}
@@ -182,6 +201,16 @@ func readSource(ctx context.Context, c client.APIClient) (s Source, err error) {
 	}
 	s.findTasks(tasks)
 	return s, nil
+}
+
+// containerName returns a container's own name, and none that a link gives it.
+func containerName(c container.Summary) string {
+	for _, name := range c.Names {
+		if name = strings.TrimPrefix(name, "/"); !strings.Contains(name, "/") {
+			return name
+		}
+	}
+	return c.ID
 }
 
 // findTasks finds the nodes on which tasks run.
