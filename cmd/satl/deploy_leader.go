@@ -135,7 +135,7 @@ func (w *deployWatch) fail(ctx context.Context, cause error) error {
 		return cause
 	case !w.led():
 		return w.rollBackStack(ctx, cause)
-	case w.status.State == satl.DeploySuperseded:
+	case w.status.Undo == "" && w.status.State == satl.DeploySuperseded:
 		return fmt.Errorf("%w\nnothing was rolled back", cause)
 	case w.status.Undo == "":
 		return fmt.Errorf("%w\nnothing was rolled back: %s", cause, w.status.Reason)

@@ -793,6 +793,58 @@ paths:
                 $ref: '#/components/schemas/StackDeployed'
         default:
           $ref: '#/components/responses/Error'
+  /stacks/{stack}/deploys:
+    post:
+      operationId: startDeploy
+      tags: [stacks]
+      summary: Have the leader deploy services in the order of their dependencies
+      description: Each service needs the label com.docker.stack.namespace, with the stack's name.
+      parameters:
+        - name: stack
+          in: path
+          required: true
+          description: The name of a stack.
+          schema: {type: string}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/StartDeploy'
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/DeployStarted'
+        default:
+          $ref: '#/components/responses/Error'
+  /stacks/{stack}/deploys/{deploy}:
+    get:
+      operationId: inspectDeploy
+      tags: [stacks]
+      summary: Return a running deploy, or one of the last ten
+      parameters:
+        - name: stack
+          in: path
+          required: true
+          description: The name of a stack.
+          schema: {type: string}
+        - name: deploy
+          in: path
+          required: true
+          description: The ID of a deploy.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/DeployStatus'
+        default:
+          $ref: '#/components/responses/Error'
   /stacks/{stack}/releases:
     get:
       operationId: listReleases
@@ -1584,9 +1636,42 @@ components:
           type: integer
           format: int64
           description: as Version.Index of `service inspect`
+    DeployItem:
+      type: object
+      description: DeployItem is a service of a deploy.
+      required: [Name, Written]
+      properties:
+        Awaits:
+          type: array
+          description: the services that it is written after
+          items: {type: string}
+        ID:
+          type: string
+        Name:
+          type: string
+        Problem:
+          $ref: '#/components/schemas/Problem'
+        Remove:
+          type: boolean
+        Result:
+          $ref: '#/components/schemas/DeployResult'
+        Text:
+          type: string
+        Written:
+          type: boolean
+          description: or removed
+    DeployResult:
+      type: string
+      description: |-
+        DeployResult is how far the deploy of a service has come.
+
+        - `skipped`: it was not written
+        - `holding`: at its canaries
+        - `scheduled`: a cron job that the deploy did not start
+      enum: [skipped, pending, timed out, failed, serving, holding, completed, scheduled]
     DeployStack:
       type: object
-      description: DeployStack is the body of POST /satl/v1/stacks/{name}/deploy, which writes all of its services or none, and responds with a StackDeployed. A deploy that waits for a migration sends one request for each step.
+      description: DeployStack is the body of POST /satl/v1/stacks/{name}/deploy, which writes all of its services or none, and responds with a StackDeployed. A deploy that waits for a migration sends one request for each step. StartDeploy needs only one.
       properties:
         Deploy:
           type: string
@@ -1617,6 +1702,79 @@ components:
         Services:
           type: array
           items: {$ref: '#/components/schemas/DeployedService'}
+    DeployStarted:
+      type: object
+      description: DeployStarted is the result of a StartDeploy.
+      required: [ID, State, Services, Warnings]
+      properties:
+        Descriptions:
+          type: object
+          description: as in StackDeployed
+          additionalProperties: {type: string}
+        ID:
+          type: string
+        Notes:
+          type: array
+          description: why a rollback leaves services as they are
+          items: {type: string}
+        Reason:
+          type: string
+          description: what has superseded it, or why it was not undone
+        Release:
+          type: integer
+          format: int64
+          description: the one that it has made or retries
+        Returns:
+          type: integer
+          format: int64
+          description: the release that it returns to
+        Services:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/DeployItem'}}, {type: "null"}]
+        State:
+          $ref: '#/components/schemas/DeployState'
+        Undo:
+          type: string
+          description: the ID of the deploy that undoes this one
+        Warnings:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+          description: about the services' specs, as a deploy would print them
+    DeployState:
+      type: string
+      description: |-
+        DeployState says whether the leader still works on a deploy.
+
+        - `done`: all services are written and, if it is atomic, have succeeded
+        - `superseded`: another command has changed one of its services
+      enum: [running, done, failed, superseded]
+    DeployStatus:
+      type: object
+      description: DeployStatus is the state of a deploy or rollback that the leader carries out. GET /satl/v1/stacks/{name}/deploys/{id} returns it.
+      required: [ID, State, Services]
+      properties:
+        ID:
+          type: string
+        Notes:
+          type: array
+          description: why a rollback leaves services as they are
+          items: {type: string}
+        Reason:
+          type: string
+          description: what has superseded it, or why it was not undone
+        Release:
+          type: integer
+          format: int64
+          description: the one that it has made or retries
+        Returns:
+          type: integer
+          format: int64
+          description: the release that it returns to
+        Services:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/DeployItem'}}, {type: "null"}]
+        State:
+          $ref: '#/components/schemas/DeployState'
+        Undo:
+          type: string
+          description: the ID of the deploy that undoes this one
     DeployedService:
       type: object
       description: DeployedService is a service to create or update.
@@ -2630,6 +2788,9 @@ components:
         After:
           type: string
           description: After is the Deploy of an earlier response. If it is set, the status is 409 unless that was the last to write.
+        Finish:
+          type: boolean
+          description: Finish asks the leader to restore the services in the order of their dependencies, and to spare the client that second request.
         KeepAdded:
           type: boolean
           description: 'KeepAdded leaves the services that the release lacks to a second request: others may use them until they are back.'
@@ -2845,6 +3006,9 @@ components:
           type: object
           description: 'Descriptions has those that are new or have changed, by the names of their services: see Diagnosis.Description.'
           additionalProperties: {type: string}
+        Finishes:
+          type: boolean
+          description: the leader knows Finish, and Deploy has a DeployStatus
         IDs:
           anyOf: [{type: object, additionalProperties: {type: string}}, {type: "null"}]
           description: of the stack's services, by name
@@ -2881,6 +3045,10 @@ components:
         Behind:
           type: array
           items: {type: string}
+        Held:
+          type: array
+          description: Held has the services that a running deploy has not reached yet.
+          items: {type: string}
         Name:
           type: string
         Outcome:
@@ -2914,6 +3082,33 @@ components:
           type: integer
           format: int64
           description: Throttled is the share of its time, in percent, in which its CPU limit has stopped it. It is 0 unless that is most of it.
+    StartDeploy:
+      type: object
+      description: StartDeploy is the body of POST /satl/v1/stacks/{name}/deploys, which responds with a DeployStarted. The leader writes each service when its dependencies are ready, and needs no further request.
+      properties:
+        Atomic:
+          type: boolean
+          description: Atomic undoes the deploy if a service fails.
+        File:
+          type: string
+          description: as in DeployStack
+        Missing:
+          type: array
+          description: as in DeployStack
+          items: {type: string}
+        Remove:
+          type: array
+          description: names of services
+          items: {type: string}
+        Restart:
+          type: boolean
+          description: Restart says that the specs are the deployed ones, changed only to start or restart them. That retries no release.
+        Services:
+          type: array
+          items: {$ref: '#/components/schemas/DeployedService'}
+        Timeout:
+          $ref: '#/components/schemas/Duration'
+          description: Timeout is how long an Atomic deploy may take, or 0 for no limit.
     State:
       type: string
       description: |-

@@ -86,7 +86,7 @@ type Mark struct {
 type Before struct {
 	Spec   Spec `json:",omitzero"`
 	Absent bool `json:",omitempty"`
-	// Left says that a superseded deploy has changed the service, so it is undone even if this one has not written it.
+	// Left says that an unfinished deploy has changed the service, so it is undone even if this one has not written it.
 	Left bool `json:",omitempty"`
 }
 

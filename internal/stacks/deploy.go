@@ -26,18 +26,27 @@ func (s *Stack) Plan(d *deploys.Deploy) (superseded []*deploys.Deploy, _ error) 
 	}
 	for _, it := range d.Items {
 		it.Known, it.Changes = s.Mark(it.Name), !s.has(it)
-		it.Before = s.before(it)
+		if d.Atomic {
+			it.Before = s.before(it)
+		}
 		if !it.Remove {
 			labels[it.Name] = it.Spec.Annotations.Labels
 		}
 	}
 	for i, old := range s.Running {
 		tooMany := len(s.Running)-i >= limits.StackReleases
-		if tooMany || supersedes(d, old) {
-			inherit(d, old)
-			old.End(satl.DeploySuperseded, "another deploy or a rollback has replaced this one")
-			superseded = append(superseded, old)
+		if !tooMany && !supersedes(d, old) {
+			if repeats(d, old) {
+				inherit(d, old)
+			}
+			continue
 		}
+		inherit(d, old)
+		old.End(satl.DeploySuperseded, "another deploy or a rollback has replaced this one")
+		if d.Undoes && old.Release == d.Base {
+			old.Undo, old.Reason = d.ID, "another deploy of the same release has failed"
+		}
+		superseded = append(superseded, old)
 	}
 	return superseded, d.Order(depends.NewGraph(s.Name, labels), s.enforced, s.takes)
 }
@@ -73,9 +82,8 @@ func (s *Stack) before(it *deploys.Item) deploys.Before {
 	if !exists {
 		return deploys.Before{Absent: !it.Remove}
 	}
-	retries := svc.history.Current().Outcome == revision.Failed
-	if !it.Changes && !retries {
-		return deploys.Before{}
+	if !it.Changes {
+		return deploys.Before{} // even if its revision has failed: a database may have converted its data
 	}
 	return deploys.Before{Spec: deploys.Spec{ServiceSpec: cmp.Or(svc.history.Stable(), svc.history.Current()).Spec}}
 }
@@ -97,9 +105,14 @@ func supersedes(d, old *deploys.Deploy) bool {
 	})
 }
 
-// inherit makes a deploy undo what an unfinished one has done to its services. That was only half of a release.
+// repeats reports whether a deploy has all services of one that it does not supersede.
+func repeats(d, old *deploys.Deploy) bool {
+	return !slices.ContainsFunc(old.Items, func(it *deploys.Item) bool { return !it.Remove && d.Item(it.Name) == nil })
+}
+
+// inherit makes an atomic deploy undo what an unfinished one would have undone, as far as that concerns its services.
 func inherit(d, old *deploys.Deploy) {
-	if old.Kind != deploys.Release {
+	if !d.Atomic || !old.Atomic {
 		return
 	}
 	for _, it := range d.Items {
