@@ -201,7 +201,7 @@ func (o *Operator) updateService(ctx context.Context, s schedule.Step) error {
 		return o.deployStack(ctx, schedule.OtherName(s.Service), settings, s.Service)
 	case schedule.Rollback:
 		if settings.Has(schedule.Stacked) {
-			return o.rollBackStack(ctx, schedule.Original(s.Service), s.Task)
+			return o.rollBackStack(ctx, schedule.Original(s.Service), s.Task, settings[schedule.Stacked] >= schedule.Led)
 		}
 		if s.Task > 0 {
 			return o.restore(ctx, stored.ID, s.Task)

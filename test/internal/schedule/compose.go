@@ -92,3 +92,13 @@ func (g *generator) insertPair(first, second Step, gap int) {
 	g.Steps = slices.Insert(g.Steps, min(at+g.IntN(gap+1), len(g.Steps)), second)
 	g.Steps = slices.Insert(g.Steps, at, first)
 }
+
+// leadDeploys leaves the deploys of the first service and its migration to the leader.
+func (g *generator) leadDeploys() {
+	led := []Setting{{Stacked, pick(g, Led, Atomically)}, {Migration, GoodMigration}}
+	for i, step := range g.Steps {
+		if step.Op == Create && step.Service == Services[0] {
+			g.Steps[i].Settings = slices.Concat(step.Settings, led)
+		}
+	}
+}

@@ -126,6 +126,9 @@ func Generate(seed uint64) Schedule {
 	if seed%19 >= 16 {
 		g.addMembers()
 	}
+	if seed%31 >= 23 {
+		g.leadDeploys()
+	}
 	return g.Schedule
 }
 

@@ -2,6 +2,8 @@
 
 package schedule
 
+import "time"
+
 // Field is a part of a service's spec. Its value is a number, 0 or 1 for a switch, or one of the
 // constants below.
 type Field int
@@ -98,6 +100,17 @@ const (
 	WrittenAtStop // at its stop signal, as Redis does
 	NeverWritten
 )
+
+// The values of Stacked.
+const (
+	NotStacked = iota
+	AtOnce     // both are written in one transaction
+	Led        // the leader writes the service when its migration has completed, as for a Compose project
+	Atomically // like Led, and the leader undoes a deploy that fails or takes longer than AtomicTimeout
+)
+
+// AtomicTimeout is how long an atomic deploy may take.
+const AtomicTimeout = 2 * time.Minute
 
 // The values of Migration.
 const (

@@ -4,6 +4,8 @@ package world
 
 import (
 	"cmp"
+	"fmt"
+	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
@@ -41,6 +43,29 @@ func (s *service) checkRelease(tx store.ReadTx, stored *api.Service) {
 	if err != nil || migration[schedule.Version] != spec[schedule.Version] {
 		s.w.broken(sim.Released, "%s has %v, and its migration %v: %v", s.name, spec, migration, err)
 	}
+}
+
+// halfDeployed says how the leader has left a deploy of the service unfinished, or returns "".
+func (s *service) halfDeployed(tx store.ReadTx) string {
+	job := storepeek.ServiceNamed(tx, operator.MigrationName(s.name))
+	led := s.spec[schedule.Stacked] >= schedule.Led && s.spec.Has(schedule.Migration)
+	if job == nil || !led || s.removed || s.cancelled {
+		return ""
+	}
+	migration, err := operator.JobSettings(job.Spec.Task.GetContainer().Env)
+	if err != nil {
+		return err.Error()
+	}
+	version := migration[schedule.Version]
+	reached := slices.ContainsFunc(s.specs, func(spec schedule.Service) bool { return spec[schedule.Version] >= version })
+	completed := migration[schedule.Migration] == schedule.GoodMigration && s.w.migrated[s.name] >= version
+	if completed && !reached {
+		return fmt.Sprintf("the migration of %s to v%d has completed, and the deploy does not go on", s.name, version)
+	}
+	if s.spec[schedule.Stacked] == schedule.Atomically && !reached {
+		return fmt.Sprintf("the atomic deploy of %s v%d is not undone", s.name, version)
+	}
+	return ""
 }
 
 // answered judges what a command has written. A rollback that begins later is not the operator's.

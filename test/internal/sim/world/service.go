@@ -40,6 +40,7 @@ type service struct {
 
 	placed map[string]bool // the IDs of its tasks that have got a node
 
+	cancelled    bool   // the operator has stopped it, which ends a deploy
 	askedBack    bool   // the operator waits for the answer to a rollback
 	migrationRun uint64 // the last run of its migration, if it is schedule.Stacked
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
 	"satld/api/satl"
 	"satld/test/internal/operator"
 	"satld/test/internal/schedule"
@@ -56,6 +58,10 @@ func (w *world) unsettled() (why string) {
 		return what
 	}
 	for _, s := range w.services {
+		leader.daemon.node.Store().View(func(tx store.ReadTx) { why = s.halfDeployed(tx) })
+		if why != "" {
+			return why
+		}
 		if s.removed && len(s.running()) > 0 {
 			return fmt.Sprintf("%v outlive their service", s.running())
 		}

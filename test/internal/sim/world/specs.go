@@ -121,6 +121,7 @@ func (s *service) read(stored *api.Service) {
 		s.w.broken(sim.Runs, "spec of %s: %v", s.name, err)
 	}
 	s.stopped = stopmark.In(nil, stored.Spec.Task.Placement.Constraints)
+	s.cancelled = s.cancelled || s.stopped || replicas == 0 && !spec.Has(schedule.Global)
 	u := stored.UpdateStatus
 	s.showsPause = u != nil && u.State == api.UpdateStatus_PAUSED && !reason.CanariesHeld.In(u.Message)
 	s.unfinished = u != nil && u.State != api.UpdateStatus_COMPLETED && u.State != api.UpdateStatus_ROLLBACK_COMPLETED
