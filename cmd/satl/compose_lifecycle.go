@@ -35,12 +35,32 @@ func newComposeStop(docker command.Cli, project inProject) *cobra.Command {
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
 		ctx := cmd.Context()
 		selected, err := selectNamed(ctx, docker, source, args)
+		if err == nil && len(args) == 0 {
+			selected, err = withoutInactive(ctx, docker, source, selected)
+		}
 		if err != nil {
 			return err
 		}
 		return timeout.during(ctx, selected, func() error { return stopProject(ctx, docker, selected) })
 	})
 	return cmd
+}
+
+// withoutInactive leaves out orphans and inactive profiles, which `start` would not start again. A project
+// without a valid file must still stop, and so keeps all services.
+func withoutInactive(ctx context.Context, docker command.Cli, source *compose.Source, all lifecycle.Project) (lifecycle.Project, error) {
+	services, err := all.Services(ctx)
+	p, loadErr := loadQuietly(ctx, source)
+	if err != nil || loadErr != nil {
+		return all, err
+	}
+	for _, s := range services {
+		if !p.Selects(deploy.Key(s.Spec)) && !isStopped(s.Spec) {
+			printLine(docker.Err(), "WARNING: service %s is not stopped: it is not in the file, or in no active profile", s.Spec.Name)
+		}
+	}
+	all.Has = p.Selects
+	return all, nil
 }
 
 // newComposeKill returns `satl compose kill`.

@@ -6,10 +6,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
+	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/cli/cli/streams"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
@@ -19,6 +21,7 @@ import (
 	"satld/cmd/satl/internal/projectimage"
 	"satld/internal/depends"
 	"satld/internal/oneoff"
+	"satld/internal/preset"
 )
 
 // composeRun is one run of `satl compose run`.
@@ -84,6 +87,11 @@ func (r *composeRun) prepare(ctx context.Context, source *compose.Source, servic
 	if d, _, err = d.withProject(ctx, p, r.images); err != nil {
 		return spec, err
 	}
+	deployed, err := stackServices(ctx, r.docker, p.Name)
+	if err != nil {
+		return spec, err
+	}
+	keepFlagsOfUp(p, deployed)
 	own := d.stack
 	own.File, own.Login = p.Only(func(name string) bool { return name == service }).Stack, savedLogin(r.docker)
 	if len(p.Stack.Services) > 1 {
@@ -93,6 +101,22 @@ func (r *composeRun) prepare(ctx context.Context, source *compose.Source, servic
 		}
 	}
 	return deploy.PrepareOneOff(ctx, newDeployDaemon(d.docker), own)
+}
+
+// keepFlagsOfUp keeps what --preset and --scale have given to deployed services. `run` has neither flag, and
+// must not restart a database for that.
+func keepFlagsOfUp(p *compose.Project, deployed []swarm.Service) {
+	for _, old := range deployed {
+		i := slices.IndexFunc(p.Stack.Services, func(s composetypes.ServiceConfig) bool { return s.Name == deploy.Key(old.Spec) })
+		if i < 0 {
+			continue
+		}
+		s := &p.Stack.Services[i]
+		addPreset(s, old.Spec.Labels[preset.Label])
+		if r := old.Spec.Mode.Replicated; r != nil && !isStopped(old.Spec) {
+			s.Deploy.Replicas = r.Replicas
+		}
+	}
 }
 
 // startDependencies deploys a part of d's project, and waits for the conditions.
@@ -105,6 +129,7 @@ func startDependencies(ctx context.Context, d deployment, part *compose.Project,
 		if !part.Selects(on.Name) {
 			continue
 		}
+		printLine(d.docker.Err(), "Waiting for %s: %s", on.Name, on.Condition.String())
 		err := deployedProject(d.docker, part.Name).AwaitDependency(ctx, on)
 		if err != nil && !on.Optional {
 			return fmt.Errorf("dependency %s has not reached %s: %w", on.Name, on.Condition, err)

@@ -40,6 +40,7 @@ func selectNamed(ctx context.Context, docker command.Cli, source *compose.Source
 		if _, err := loadQuietly(ctx, source, name); err != nil {
 			return selected, fmt.Errorf("project %s has no deployed service %s: %w", source.Name, name, err)
 		}
+		printLine(docker.Err(), "WARNING: project %s has no deployed service %s", source.Name, name)
 	}
 	return selected, nil
 }

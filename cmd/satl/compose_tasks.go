@@ -36,7 +36,11 @@ func newComposeLogs(docker command.Cli, project inProject, file *pflag.Flag) *co
 	cmd.Flags().Bool("no-color", false, "Add no colors, which is also the default")
 	raw := cmd.Flags().Bool("no-log-prefix", false, "Do not print the task's name before each line")
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
-		services, err := selectServices(cmd.Context(), docker, source.Name, args)
+		selected, err := selectNamed(cmd.Context(), docker, source, args)
+		if err != nil {
+			return err
+		}
+		services, err := selected.Services(cmd.Context())
 		if err != nil {
 			return err
 		}

@@ -995,6 +995,72 @@ paths:
           description: OK
         default:
           $ref: '#/components/responses/Error'
+  /tasks/{task}/signal:
+    post:
+      operationId: signalTask
+      tags: [tasks]
+      summary: Send a signal to a task on any node
+      description: The status is 409 if the task does not run.
+      parameters:
+        - name: task
+          in: path
+          required: true
+          description: A name such as web.1, an ID or a unique prefix of an ID.
+          schema: {type: string}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/TaskSignal'
+      responses:
+        "200":
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+  /tasks/{task}/stop-override:
+    post:
+      operationId: overrideTaskStop
+      tags: [tasks]
+      summary: Change for a while how a task would be stopped
+      description: A stop that has begun can only get shorter.
+      parameters:
+        - name: task
+          in: path
+          required: true
+          description: A name such as web.1, an ID or a unique prefix of an ID.
+          schema: {type: string}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/StopOverride'
+      responses:
+        "200":
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+  /tasks/{task}/top:
+    get:
+      operationId: listTaskProcesses
+      tags: [tasks]
+      summary: List the processes of a task on any node
+      parameters:
+        - name: task
+          in: path
+          required: true
+          description: A name such as web.1, an ID or a unique prefix of an ID.
+          schema: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Processes'
+        default:
+          $ref: '#/components/responses/Error'
   /tasks/{task}/unready:
     post:
       operationId: setTaskUnready
@@ -2625,6 +2691,17 @@ components:
         - `pull`: the task still gets its image
         - `overdue`: another wait has passed its deadline
       enum: [probe, probe-port, probe-command, readiness, required, out-of-memory, exit, image, start, constraint, placement, waiting, node, withdrawn, rollout-paused, published-port, port-taken, open-files, application, overloaded, pull, overdue]
+    Processes:
+      type: object
+      description: Processes is the response to GET /tasks/{task}/top.
+      required: [Titles, Rows]
+      properties:
+        Rows:
+          anyOf: [{type: array, items: {type: array, items: {type: string}}}, {type: "null"}]
+          description: one for each process
+        Titles:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+          description: of the columns
     Release:
       type: object
       description: 'Release is one state of a stack: a revision of each of its services. GET /satl/v1/stacks/{name}/releases returns those that are kept, oldest first.'
@@ -2874,6 +2951,9 @@ components:
           type: integer
           format: int64
           description: the replica whose data the command gets
+        Spec:
+          $ref: '#/components/schemas/ServiceSpec'
+          description: Spec replaces the settings of the service with its name, which need not exist. The path then has "-" for the service.
         Terminal:
           anyOf: [{$ref: '#/components/schemas/TerminalSize'}, {type: "null"}]
           description: 'null: the command gets no terminal'
@@ -3158,6 +3238,19 @@ components:
           type: array
           description: of what will become such a problem, such as a disk that is almost full
           items: {type: string}
+    StopOverride:
+      type: object
+      description: StopOverride is the body of POST /tasks/{task}/stop-override. It changes how a task is stopped, but does not stop it.
+      properties:
+        For:
+          $ref: '#/components/schemas/Duration'
+          description: how long the override lasts, at most a minute; 0 ends it
+        Grace:
+          $ref: '#/components/schemas/Duration'
+          description: 'replaces the stop grace period; negative: the task is never killed'
+        Kill:
+          type: boolean
+          description: the task gets SIGKILL at once, without a drain
     SubjectType:
       type: string
       description: SubjectType is the type of a Subject.
@@ -3251,6 +3344,13 @@ components:
         Why:
           type: string
           description: why it does not serve, or would not without failing open
+    TaskSignal:
+      type: object
+      description: TaskSignal is the body of POST /tasks/{task}/signal.
+      properties:
+        Signal:
+          type: string
+          description: its name or number
     TaskTrial:
       type: object
       description: TaskTrial has the results of one task.

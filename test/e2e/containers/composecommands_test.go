@@ -112,8 +112,10 @@ func TestComposeRunUsesTheFile(t *testing.T) {
 	p.prints("db-start migrate", "run web cat /log/events")
 	p.prints("db migrate", "ps -a --services")
 	p.prints("hello", "run tool")
-	p.expect(0, "", "up")
-	p.happened("db-start migrate web-start")
+	p.happened("db-start migrate")
+	p.expect(0, "", "down")
+	p.expect(0, "", "up --preset production") // a command must not take it from the database
+	p.happened("db-stop db-start migrate web-start")
 
 	before := p.Service("shop_web").Spec
 	p.write("test.env", "DB=test\n")
@@ -133,8 +135,9 @@ func TestComposeRunUsesTheFile(t *testing.T) {
 
 	p.write(".env", "CODE=3\n")
 	p.expect(125, "migrate", "run web true")
-	p.expect(0, "", "down")
+	p.expect(0, "", "down -v db")
 	p.happened("migrate web-stop db-stop")
+	p.ExpectSatl(0, "", "volume inspect shop_uploads")
 }
 
 // The client talks to the manager, and the tasks run on the worker.
@@ -177,6 +180,10 @@ func TestComposeCommands(t *testing.T) {
 
 	p.expect(0, "", "down -v web")
 	p.expect(0, "", "start db")
+	p.write("compose.yaml", "name: shop\nservices: {db: {image: app, profiles: [other]}, migrate: {image: app}}")
+	p.expect(0, "shop_db is not stopped", "stop")
+	p.prints("db", "ps --services")
+	p.write("compose.yaml", commandsProject)
 	p.expect(0, "Remove migrate from", "rm")
 	p.prints("db migrate", "ps -a --services")
 	p.expect(0, "", "rm -f")

@@ -60,7 +60,7 @@ func TestSatlCompose(t *testing.T) {
 	if compose(1, "exit code 3", "up", "-d"); len(d.Tasks("shop_migrate")) != 2 {
 		t.Errorf("a repeated deploy has not run the failed migration once more: %+v", d.Tasks("shop_migrate"))
 	}
-	compose(1, "no deployed service web", "logs", "web")
+	compose(0, "no deployed service web", "logs", "web")
 
 	harness.WriteFile(t, env, "PW=secret\nCODE=0\n")
 	compose(0, "", "up")

@@ -46,6 +46,33 @@ func (p Project) Services(ctx context.Context) ([]swarm.Service, error) {
 	return slices.DeleteFunc(all, p.omits), err
 }
 
+func graphOf(stack string, services []swarm.Service) depends.Graph {
+	labels := map[string]map[string]string{}
+	for _, s := range services {
+		labels[s.Spec.Name] = s.Spec.Labels
+	}
+	return depends.NewGraph(stack, labels)
+}
+
+// WithClients adds the active services that depend on the selected ones, directly or not.
+func (p Project) WithClients(ctx context.Context, active func(key string) bool) (Project, error) {
+	all, err := p.allServices(ctx)
+	if err != nil || p.Has == nil {
+		return p, err
+	}
+	keys, clients, had := map[string]string{}, map[string]bool{}, p.Has
+	for _, s := range all {
+		keys[s.Spec.Name] = deploy.Key(s.Spec)
+	}
+	p.Has = func(key string) bool { return had(key) || clients[key] }
+	graph := graphOf(p.Name, all)
+	for _, name := range graph.StartOrder() {
+		needsOne := slices.ContainsFunc(graph[name], func(d depends.Dependency) bool { return p.Has(keys[d.Name]) })
+		clients[keys[name]] = needsOne && active(keys[name])
+	}
+	return p, nil
+}
+
 // InStopOrder calls stop for groups of the selected services, clients before their dependencies. It lists the services
 // again for each group, because a deploy may add some until the first change ends it.
 func (p Project) InStopOrder(ctx context.Context, stop func(group []swarm.Service) error) error {
@@ -71,11 +98,7 @@ func (p Project) InStopOrder(ctx context.Context, stop func(group []swarm.Servic
 // nextToStop returns the first group of the stop order. Skipped services still count for the order: an application may depend
 // on its database only through a migration.
 func nextToStop(stack string, all []swarm.Service, skip func(swarm.Service) bool) []swarm.Service {
-	labels := map[string]map[string]string{}
-	for _, s := range all {
-		labels[s.Spec.Name] = s.Spec.Labels
-	}
-	for _, names := range depends.NewGraph(stack, labels).StopOrder() {
+	for _, names := range graphOf(stack, all).StopOrder() {
 		group := slices.DeleteFunc(slices.Clone(all), func(s swarm.Service) bool { return skip(s) || !slices.Contains(names, s.Spec.Name) })
 		if len(group) > 0 {
 			return group
