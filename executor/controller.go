@@ -23,6 +23,7 @@ import (
 	"satld/healthcheck"
 	"satld/image"
 	"satld/internal/condition"
+	"satld/internal/depends"
 	"satld/internal/fault"
 	"satld/internal/loop"
 	"satld/internal/platform"
@@ -253,7 +254,8 @@ func (c *controller) await(ctx context.Context, ctr *Container, untilReady bool)
 		case <-ready:
 			return c.executor.backends.awaitConfirmed(ctx, ctr)
 		case <-done:
-			if rec = ctr.record(); c.task().JobIteration != nil && !rec.Failed() && !rec.StoppedForShutdown() {
+			runsOnce := c.task().JobIteration != nil || depends.IsMigration(c.task().ServiceAnnotations.Labels)
+			if rec = ctr.record(); runsOnce && !rec.Failed() && !rec.StoppedForShutdown() {
 				return nil // it may have completed before the machine was shut down, and must not run twice
 			}
 			return rec.EndError() // if Start returns nil, Wait follows

@@ -15,6 +15,7 @@ import (
 
 	"satld/executor/internal/stop"
 	"satld/internal/condition"
+	"satld/internal/depends"
 	"satld/internal/fault"
 	"satld/internal/loop"
 	"satld/swarmspec"
@@ -31,7 +32,6 @@ const (
 const (
 	labelComposeProject = "com.docker.compose.project"
 	labelComposeService = "com.docker.compose.service"
-	labelComposeNeeds   = "com.docker.compose.depends_on" // SERVICE:CONDITION:RESTART, separated by commas
 )
 
 var errShuttingDown = fault.Unavailable("this node is shutting down: if its machine stays up, restart satld")
@@ -153,9 +153,8 @@ func (d *shutdown) member(r Record) stop.Member {
 	for _, name := range slices.Concat(r.Required(), swarmspec.ServiceList(r.After)) {
 		m.Needs = append(m.Needs, "service "+strings.ToLower(swarmspec.InStack(r.Stack, name, s.backends.table.HasService)))
 	}
-	for _, dependency := range swarmspec.ServiceList(labels[labelComposeNeeds]) {
-		name, _, _ := strings.Cut(dependency, ":")
-		m.Needs = append(m.Needs, project+name)
+	for _, dependency := range depends.Parse(labels[depends.LabelCompose]) {
+		m.Needs = append(m.Needs, project+dependency.Name)
 	}
 	return m
 }

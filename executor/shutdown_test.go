@@ -13,6 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/condition"
+	"satld/internal/depends"
 	"satld/internal/loop"
 	"satld/swarmspec"
 )
@@ -94,9 +95,10 @@ func TestShutdownStopsClientsFirst(t *testing.T) {
 			}
 			ids = append(ids, id)
 		}
-		run("shop-web", map[string]string{labelComposeProject: "shop", labelComposeService: "web", labelComposeNeeds: "x:service_started:false,db:service_healthy:true"})
+		run("shop-web", map[string]string{labelComposeProject: "shop", labelComposeService: "web", depends.LabelCompose: "x:service_started:false,db:service_healthy:true"})
 		run("shop-db", map[string]string{labelComposeProject: "shop", labelComposeService: "db"})
 		for _, labels := range []map[string]string{
+			{"": "edge", depends.LabelCompose: "gone:service_healthy:false:optional,proxy:service_started:false"},
 			{"": "proxy", swarmspec.LabelAfter: "api"}, {"": "api", "satl.health.requires": "store"}, {"": "store"},
 		} {
 			task := webTask(nil)

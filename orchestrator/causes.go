@@ -83,6 +83,9 @@ func (s *snapshot) mayOverlap(old *api.Task, c cause) bool {
 
 // mustStopFirst reports whether the description of the service, with what a task's node has seen, rules out the preset's order.
 func (s *snapshot) mustStopFirst(t *api.Task) bool {
+	if s.migration {
+		return true
+	}
 	if replica.Of(t) == "" && s.replicas() != 1 {
 		return false // nothing does, and large services are spared the work
 	}

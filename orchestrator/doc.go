@@ -46,6 +46,9 @@
 //  12. balancePlanner creates a task on a node that has fewer, if the service wants that. It then stops the old
 //     task or the new one, and changes Rebalance.
 //
+// For the migration of a Compose project, migrationPlanner comes second. It decides about attempts as jobPlanner
+// does (attempt.go), and the others leave these alone.
+//
 // The changes of every planner pass allowedStops, which keeps the last serving task (lasttask.go) and the quorum (members.go).
 //
 // # Planners of a job

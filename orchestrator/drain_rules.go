@@ -106,7 +106,10 @@ func vacating(tx store.ReadTx, nodes map[string]*api.Node) map[string]bool {
 				return false
 			}
 			service := storepeek.Service(tx, t.ServiceID)
-			return service != nil && (!managed(service) || canMove(service, t, nodes))
+			if service == nil {
+				return false
+			}
+			return !managed(service) || runsMigration(t) || canMove(service, t, nodes)
 		})
 	}
 	return busy

@@ -8,7 +8,6 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
 	"satld/internal/jobrun"
 	"satld/internal/loop"
 	"satld/internal/restart"
@@ -18,8 +17,7 @@ import (
 // resultWait is how long a new leader waits for the results of runs before it enforces their timeouts.
 const resultWait = 15 * time.Second
 
-// planRunning decides about a job's task that was told to start. It waits for one whose node is down: the
-// task may well be running, and a second one would repeat its work.
+// planRunning decides about a job's task that was told to start.
 func (j jobPlanner) planRunning(t *api.Task) (changes []Change, next time.Time) {
 	deadline := j.deadline(cmp.Or(j.stateOf(t).Job.RunBeganAt, createdAt(t)))
 	switch {
@@ -27,10 +25,8 @@ func (j jobPlanner) planRunning(t *api.Task) (changes []Change, next time.Time) 
 		return []Change{{Reason: "job is run again", Update: []*api.Task{remove(t, j.now)}}}, time.Time{}
 	case reached(deadline, j.now):
 		return j.timeOut(t), time.Time{}
-	case j.volumeLost(t):
-		return j.fail(t, j.stateOf(t).Volume.LostReason), time.Time{}
 	}
-	changes, next = j.planDrain(t)
+	changes, next = j.planAttempt(t, j.fail)
 	return changes, earliest(next, deadline)
 }
 
@@ -40,28 +36,9 @@ func (j jobPlanner) overruled(t *api.Task) bool {
 		return false
 	}
 	if stacked(j.Service) {
-		return j.Service.Spec.Task.ForceUpdate > t.Spec.ForceUpdate
+		return j.forcedOut(t)
 	}
 	return !sameVersion(j.specVersionOf(t), j.Service.SpecVersion)
-}
-
-// planDrain lets a task on a draining node finish until the drain's deadline.
-func (j jobPlanner) planDrain(t *api.Task) (changes []Change, next time.Time) {
-	marked := !j.stateOf(t).Drain.Since.IsZero()
-	if !draining(j.Nodes[t.NodeID]) {
-		if marked {
-			return []Change{unmarkDraining(t)}, time.Time{}
-		}
-		return nil, time.Time{}
-	}
-	end := j.drainEnd(t, j.now)
-	switch {
-	case reached(end, j.now):
-		return j.fail(t, "it was stopped at the deadline of its node's drain"), time.Time{}
-	case !marked:
-		return []Change{markDraining(t, j.now)}, time.Time{}
-	}
-	return nil, end
 }
 
 // deadline returns when a run times out, or zero if it has no timeout or has not begun.
@@ -82,19 +59,6 @@ func (j jobPlanner) timeOut(t *api.Task) []Change {
 		state.Job.TimedOut = true
 	})
 	return []Change{{Reason: "job has timed out", Update: []*api.Task{t}}}
-}
-
-// endedByNode returns how its node has cut a task short, or "" if the task has failed by itself.
-func endedByNode(t *api.Task) string {
-	switch {
-	case t.Status.State == api.TaskStateOrphaned:
-		return "its node was lost, so its result is unknown"
-	case t.Status.State == api.TaskStateShutdown:
-		return "its node has stopped it"
-	case !endedByItself(t):
-		return cmp.Or(t.Status.Err, condition.TextMachineRestarted)
-	}
-	return ""
 }
 
 // fail ends an attempt, and creates the next one in the same change if the restart policy allows that.

@@ -51,6 +51,7 @@ func Plan(v View, now time.Time) (changes []Change, next time.Time) {
 	s := newSnapshot(v, now)
 	for _, plan := range []func() ([]Change, time.Time){
 		clockPlanner{s}.plan,
+		migrationPlanner{s}.plan,
 		absencePlanner{s}.plan,
 		canaryPlanner{s}.plan,
 		relabelPlanner{s}.plan,

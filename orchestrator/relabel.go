@@ -10,10 +10,11 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
+	"satld/internal/depends"
 	"satld/internal/preset"
 )
 
-// relabelPlanner keeps healthcheck.LiveLabels and those of the back-off up to date in running tasks, whose
+// relabelPlanner keeps healthcheck.LiveLabels, the back-off and the dependencies up to date in running tasks, whose
 // copy of them counts. It usually leaves starting tasks for later, because an update interrupts their start.
 type relabelPlanner struct{ *snapshot }
 
@@ -43,9 +44,14 @@ func (r relabelPlanner) plan() (changes []Change, next time.Time) {
 	if changes = r.shareProbeFit(); len(changes) > 0 {
 		return changes, time.Time{}
 	}
-	want, liveLabels := r.withDefaults(r.Service.Spec.Annotations.Labels), append(healthcheck.LiveLabels(), LabelMaxDelay, LabelResetAfter)
+	want, ofAll := r.withDefaults(r.Service.Spec.Annotations.Labels), append(healthcheck.LiveLabels(), LabelMaxDelay, LabelResetAfter)
+	ofCurrent := append(slices.Clone(ofAll), depends.LabelCompose)
 	for _, sl := range r.slots {
 		for _, t := range sl.live() {
+			liveLabels := ofCurrent
+			if r.outdated[t.ID] {
+				liveLabels = ofAll // an old version keeps its own dependencies
+			}
 			stale := func(key string) bool { return t.ServiceAnnotations.Labels[key] != want[key] }
 			// A task that waits for its peers may never finish its start without that label.
 			due := t.Status.State == api.TaskStateRunning || t.Status.State == api.TaskStateStarting && stale(healthcheck.LabelNotReady)

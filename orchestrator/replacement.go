@@ -71,6 +71,8 @@ func (r replacement) stepOfSuccessor() (step, time.Time) {
 		return r.placingStep()
 	case r.next.Status.State < api.TaskStateReady, r.dueAt(r.next, r.now).After(r.now):
 		return stepPrepare, at
+	case r.old != nil && r.mustFinish(r.old):
+		return stepPrepare, at
 	case r.overlaps() && !r.waitsInPlace(r.next):
 		return stepProve, at
 	case r.stateOf(r.next).Rollout.Promoted():

@@ -109,7 +109,12 @@ func (r replicaPlanner) fill(sl *slot, key slotKey) Change {
 	if len(sl.stopping) == 0 {
 		t.DesiredState = api.TaskStateRunning
 	}
-	return Change{Reason: "slot is empty", Create: []*api.Task{r.hold(t)}, Unchanged: sl.tasks}
+	if last := sl.last(); last != nil && isGlobal(r.Service) { // its node is back
+		t = r.holdSuccessor(t, last)
+	} else {
+		t = r.hold(t)
+	}
+	return Change{Reason: "slot is empty", Create: []*api.Task{t}, Unchanged: sl.tasks}
 }
 
 // taskFor returns a waiting task for an empty slot.

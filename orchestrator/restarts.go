@@ -62,7 +62,11 @@ func (r restartPlanner) planSlot(sl *slot) (changes []Change, next time.Time) {
 		if awaitsServices || r.blocked(sl, t) {
 			continue
 		}
-		changes = append(changes, start(sl, t))
+		if waits, at := r.waitsItsTurn(t); waits {
+			next = earliest(next, at)
+			continue
+		}
+		changes = append(changes, r.start(sl, t))
 		mayStart = false // one start at a time in a slot
 	}
 	return changes, next
@@ -106,6 +110,9 @@ func waitsUntil(sl *slot, t *api.Task, now time.Time) time.Time {
 
 // blocked reports whether another live task keeps a waiting one from starting.
 func (r restartPlanner) blocked(sl *slot, t *api.Task) bool {
+	if r.earlierRunGoesOn() {
+		return true
+	}
 	if r.waitsInPlace(t) && len(sl.live())+len(sl.standIns) > 1 {
 		return true
 	}
@@ -127,8 +134,11 @@ func (r restartPlanner) blocked(sl *slot, t *api.Task) bool {
 }
 
 // start starts a task that waits in desired state READY.
-func start(sl *slot, t *api.Task) Change {
+func (r restartPlanner) start(sl *slot, t *api.Task) Change {
 	t = taskstate.With(t, func(state *taskstate.State) { state.Awaits, state.Placement.InPlace = nil, false })
+	if r.migration { // its wait for the previous run does not count toward its start deadline
+		taskstate.Update(t, func(state *taskstate.State) { state.Restart.DueAt = r.now })
+	}
 	t.DesiredState = api.TaskStateRunning
 	return Change{Reason: "restart is due", Update: []*api.Task{t}, Unchanged: sl.others(t)}
 }
@@ -173,6 +183,9 @@ func (r restartPlanner) restart(sl *slot, t *api.Task) Change {
 	}
 	if end != taskstate.NoEnd {
 		taskstate.Update(old, func(state *taskstate.State) { state.Restart.End = end })
+		if r.migration {
+			r.chargeCurrentSpec(old) // see runsAgain
+		}
 		return change
 	}
 	if counts && used.Exhausted(policy, endedAt) {
@@ -285,11 +298,11 @@ func (r restartPlanner) addSuccessor(change *Change, sl *slot, old *api.Task, us
 	if t != nil && !r.standInFailed(t) {
 		t = promote(t)
 		if t.Status.State < api.TaskStateAssigned {
-			t = r.hold(t)
+			t = r.holdSuccessor(t, old)
 		}
 		change.Update = append(change.Update, t)
 	} else {
-		t = r.hold(r.again(old, sl.key))
+		t = r.holdSuccessor(r.again(old, sl.key), old)
 		change.Create = append(change.Create, t)
 	}
 	inherited := r.stateOf(old).Rollout

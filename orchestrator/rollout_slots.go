@@ -184,7 +184,7 @@ func (r rolloutPlanner) startSlots() (changes []Change) {
 func (r rolloutPlanner) startSlot(p *progress) Change {
 	change := r.replacing(p).begin(r.newTask(p.key))
 	stillWaits := len(r.stateOf(p.last()).Awaits) > 0
-	if stillWaits || endsByDesign(r.Service, r.Tasks) {
+	if stillWaits || r.migration || endsByDesign(r.Service, r.Tasks) {
 		change.Create[0] = r.hold(change.Create[0])
 	}
 	for _, old := range p.old {

@@ -32,6 +32,8 @@ type snapshot struct {
 	outdated map[string]bool  // by task ID; has only live tasks and the newest of each slot
 	surplus  map[slotKey]bool // slots to remove, because there are more than replicas
 	held     []string         // services that new tasks wait for
+	// migration is View.migrates.
+	migration bool
 	// progress returns that of the slots that rollouts work on. It is computed once, when
 	// first needed.
 	progress func() []*progress
@@ -47,7 +49,7 @@ func newSnapshot(v View, now time.Time) *snapshot {
 	states := decodeStates(v.Tasks)
 	s := &snapshot{View: v, taskStates: states, now: now, slots: slotsOf(v, states), rollout: rolloutOf(v.Service), held: heldBy(v)}
 	s.probeFit = sync.OnceValue(s.findProbeFit)
-	s.outdated = s.findOutdated()
+	s.outdated, s.migration = s.findOutdated(), v.migrates()
 	if s.rollout.IsRollback() && slices.ContainsFunc(v.Tasks, s.predatesSpec) {
 		// The rollback returns to an update that was superseded before it could prove itself.
 		s.rollout.config.startFirst = s.rollout.config.startFirst || configOf(v.Service.Spec.Update, defaults.Service.Update).startFirst
@@ -153,8 +155,11 @@ func (s *snapshot) occupied(sl *slot) bool {
 		return false
 	}
 	own := &s.stateOf(last).Restart
-	if len(sl.live()) > 0 || own.End != taskstate.NoEnd {
+	if len(sl.live()) > 0 {
 		return true
+	}
+	if own.End != taskstate.NoEnd {
+		return !s.runsAgain(last)
 	}
 	if s.outdated[last.ID] {
 		rolloutFillsIt := !s.rollout.Paused() && !s.updateIsHeld()
@@ -167,6 +172,9 @@ func (s *snapshot) occupied(sl *slot) bool {
 // nodeLost reports whether a task must leave its node now: the node is gone or down, it is drained
 // and the task may not linger, or the task's volume or constraints require it.
 func (s *snapshot) nodeLost(t *api.Task) bool {
+	if s.mustFinish(t) {
+		return false // see planAttempt
+	}
 	if s.volumeLost(t) || s.misplaced(t) {
 		return true
 	}

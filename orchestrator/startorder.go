@@ -9,6 +9,7 @@ import (
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/depends"
 	"satld/internal/jobrun"
 	"satld/internal/restart"
 	"satld/internal/revision"
@@ -26,7 +27,7 @@ const LabelAfter = swarmspec.LabelAfter
 // After returns the names of the services that must be healthy before a service with these
 // labels starts. Each may be that of a service in the same stack.
 func After(labels map[string]string) (names []string) {
-	return swarmspec.ServiceList(labels[LabelAfter])
+	return depends.After(labels)
 }
 
 // InStack returns the full name of a service that another one with these labels refers to.
@@ -74,7 +75,7 @@ func awaits(service *api.Service, own []*api.Task, node func(id string) *api.Nod
 		case other.JobStatus != nil:
 			jobs[name] = runOf(other, tasks)
 			ready = jobs[name].complete && !jobs[name].givenUpFor(service)
-		case !managed(service), endsByDesign(service, own):
+		case !managed(service), depends.IsMigration(labels), endsByDesign(service, own):
 			ready = healthy(other, outlasting(other, lasting(tasks, node), node))
 		default:
 			ready = healthy(other, lasting(tasks, node))
@@ -105,18 +106,38 @@ func (s *snapshot) hold(t *api.Task) *api.Task {
 	return t
 }
 
+// holdSuccessor is hold for the task that follows old. No dependency delays the restart after a crash.
+func (s *snapshot) holdSuccessor(t, old *api.Task) *api.Task {
+	crashed := EndedByItself(old) && len(s.stateOf(old).Awaits) == 0
+	if crashed && !s.migration && !s.shutsDown(old) {
+		return t
+	}
+	if len(s.looseDependencies()) > 0 { // see waitsItsTurn
+		t.DesiredState = api.TaskStateReady
+		taskstate.Update(t, func(state *taskstate.State) { state.Restart.DueAt = s.now })
+	}
+	return s.hold(t)
+}
+
+// runs reports whether a task of the service runs, and is not about to end with its machine.
+func (v View) runs() bool {
+	return slices.ContainsFunc(v.Tasks, func(t *api.Task) bool {
+		return t.Status.State == api.TaskStateRunning && t.DesiredState != api.TaskStateRemove && !v.shutsDown(t)
+	})
+}
+
 // heldBy returns the services that a service without a running task waits for. A job waits before each attempt.
 func heldBy(v View) []string {
-	if len(v.Awaits) > 0 && !managed(v.Service) {
+	if len(v.Awaits) == 0 {
+		return nil
+	}
+	if !managed(v.Service) {
 		if slices.ContainsFunc(v.Tasks, jobrun.Waits) {
 			return v.Awaits
 		}
 		return nil
 	}
-	runs := func(t *api.Task) bool {
-		return t.Status.State == api.TaskStateRunning && t.DesiredState != api.TaskStateRemove && !v.shutsDown(t)
-	}
-	if slices.ContainsFunc(v.Tasks, runs) {
+	if v.runs() && !v.migrates() {
 		return nil
 	}
 	// A job holds back new versions, see jobGate. It must not keep the one that has served from restarting.

@@ -5,6 +5,7 @@ package swarmspec
 import (
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/depends"
 	"satld/internal/taskstate"
 )
 
@@ -14,7 +15,7 @@ const (
 	// LabelStays is set on a task of such a node if no successor will serve before it has ended.
 	LabelStays = taskstate.LabelStays
 	// LabelAfter is the service label with the start order: see orchestrator.LabelAfter.
-	LabelAfter = "satl.start.after"
+	LabelAfter = depends.LabelAfter
 )
 
 // ShutsDown reports whether a node, which may be nil, has announced the shutdown of its machine.

@@ -10,6 +10,7 @@ import (
 	composetypes "github.com/docker/cli/cli/compose/types"
 
 	"satld/cmd/satl/compose"
+	"satld/internal/depends"
 )
 
 // checkProject returns an error if a service has no image, or cannot complete although others wait for that.
@@ -29,6 +30,5 @@ func isJob(d composetypes.DeployConfig) bool { return strings.HasSuffix(d.Mode, 
 
 // canComplete reports whether a service in a Stage's After can end.
 func canComplete(d composetypes.DeployConfig) bool {
-	p := d.RestartPolicy
-	return isJob(d) || d.Mode != "global" && d.UpdateConfig.FailureAction == "continue" && p != nil && (p.Condition == "none" || p.Condition == "on-failure")
+	return isJob(d) || depends.IsMigration(d.Labels)
 }

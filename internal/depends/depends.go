@@ -22,6 +22,10 @@ const (
 // optional follows Docker's three fields for required: false, which they cannot express.
 const optional = "optional"
 
+// ownRun is the item of LabelCompose that marks a migration: each of its runs waits for the end of the one before it.
+// The labels of its clients cannot tell that, because a deploy writes them after the migration has completed.
+const ownRun = ".:service_completed_successfully:false"
+
 // Condition is what a service waits for.
 type Condition int
 
@@ -52,6 +56,9 @@ type Dependency struct {
 // Parse returns the dependencies in a value of LabelCompose.
 func Parse(value string) (all []Dependency) {
 	for _, item := range items(value) {
+		if item == ownRun {
+			continue
+		}
 		name, rest, _ := strings.Cut(item, ":")
 		condition, rest, _ := strings.Cut(rest, ":")
 		restart, rest, _ := strings.Cut(rest, ":")
@@ -63,7 +70,7 @@ func Parse(value string) (all []Dependency) {
 // Of returns the dependencies in the labels of a service, each once.
 func Of(labels map[string]string) []Dependency {
 	all := Parse(labels[LabelCompose])
-	for _, name := range items(labels[LabelAfter]) {
+	for _, name := range After(labels) {
 		if i := slices.IndexFunc(all, func(d Dependency) bool { return d.Name == name }); i >= 0 {
 			all[i].Condition, all[i].Optional = max(all[i].Condition, Healthy), false
 		} else {
@@ -73,8 +80,33 @@ func Of(labels map[string]string) []Dependency {
 	return all
 }
 
-func items(list string) []string {
-	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
+// After returns the names in LabelAfter.
+func After(labels map[string]string) []string { return items(labels[LabelAfter]) }
+
+// Names returns the names of all dependencies.
+func Names(labels map[string]string) (names []string) {
+	for _, d := range Of(labels) {
+		names = append(names, d.Name)
+	}
+	return names
+}
+
+// IsMigration reports whether labels are those of a replicated service whose completion others of its project wait for.
+func IsMigration(labels map[string]string) bool {
+	return strings.HasPrefix(labels[LabelCompose], ownRun)
+}
+
+// AsMigration returns a value of LabelCompose with the mark for IsMigration.
+func AsMigration(value string) string { return strings.Join(items(ownRun+","+value), ",") }
+
+// items returns each item of a list once.
+func items(list string) (all []string) {
+	for item := range strings.SplitSeq(list, ",") {
+		if item = strings.TrimSpace(item); item != "" && !slices.Contains(all, item) {
+			all = append(all, item)
+		}
+	}
+	return all
 }
 
 // Format returns the value of LabelCompose.

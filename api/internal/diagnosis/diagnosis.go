@@ -264,7 +264,7 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 	case s.completed:
 	case interrupted(t):
 		return of(s.failingSince, in.interruption)
-	case in.Silent[t.ID] && t.JobIteration != nil:
+	case in.Silent[t.ID] && isAttempt(t):
 		return in.runningJob(t)
 	case in.Silent[t.ID]:
 		return of(cmp.Or(downSince(in.Nodes[t.NodeID]), in.Now), in.nodeLost) // it is not known when it last answered

@@ -16,7 +16,7 @@ import (
 // needs returns the names of the services that a service requires or starts after.
 func needs(tx store.ReadTx, s *api.Service) []string {
 	labels := s.Spec.Annotations.Labels
-	names := swarmspec.ServiceList(labels[orchestrator.LabelAfter])
+	names := orchestrator.After(labels)
 	if c := s.Spec.Task.GetContainer(); c != nil {
 		names = append(names, swarmspec.Required(labels, c.Labels)...)
 	}

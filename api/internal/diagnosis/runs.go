@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
+	"satld/internal/depends"
 	"satld/internal/fault"
 	"satld/internal/jobrun"
 	"satld/orchestrator"
@@ -82,7 +83,7 @@ func (in Input) runningJob(t *api.Task) trouble {
 	case in.Silent[t.ID]:
 		p, since = in.nodeLost(t), cmp.Or(downSince(in.Nodes[t.NodeID]), in.Now)
 		p.Advice = fmt.Sprintf("The run may be continuing there, so it is not repeated. If the machine is off, run `satl service update --force %s`.", name)
-	case in.Now.Sub(entered(t)) >= limit:
+	case t.JobIteration != nil && in.Now.Sub(entered(t)) >= limit: // only jobs can raise it
 		since = entered(t).Add(limit)
 		p = &satl.Problem{
 			Kind: satl.Overdue, Cause: fmt.Sprintf("the job has not completed within %v", limit),
@@ -95,13 +96,22 @@ func (in Input) runningJob(t *api.Task) trouble {
 	return trouble{since: since, explain: func() *satl.Problem { return in.about(t, p) }}
 }
 
+// isAttempt reports whether a task belongs to a job, or to the migration of a Compose project.
+func isAttempt(t *api.Task) bool {
+	return t.JobIteration != nil || depends.IsMigration(t.ServiceAnnotations.Labels)
+}
+
 // earlierRun returns a task of an earlier run that a job's task waits for, or nil.
 func (in Input) earlierRun(t *api.Task) *api.Task {
-	if t.JobIteration == nil {
+	if !isAttempt(t) {
 		return nil
 	}
 	for _, o := range in.Tasks {
 		if jobrun.Active(o) && !jobrun.Current(in.Service, o) {
+			return o
+		}
+		migrates := o.DesiredState == api.TaskStateRunning && o.Status.State <= api.TaskStateRunning
+		if migrates && in.outdated(o) {
 			return o
 		}
 	}

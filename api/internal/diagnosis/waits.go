@@ -52,7 +52,7 @@ func (in Input) waitOf(s slot) trouble {
 		return trouble{explain: func() *satl.Problem { return in.about(t, in.overloaded(t)) }, since: entered(t)}
 	case state == api.TaskStateRunning:
 		return in.closedPorts(t)
-	case t.DesiredState == api.TaskStateReady && state == api.TaskStateReady && s.serving > 0:
+	case t.DesiredState == api.TaskStateReady && state == api.TaskStateReady && s.serving > 0 && !isAttempt(t):
 		return trouble{} // it waits for its turn, which is the rollout's matter
 	}
 	if earlier := in.earlierRun(t); earlier != nil {

@@ -75,8 +75,6 @@ func (p *Project) awaited(name string, condition depends.Condition) (all []depen
 	return all
 }
 
-func required(d depends.Dependency) bool { return !d.Optional }
-
 // prepareOrder removes dependencies on services that will not run, and lets services end that others wait for.
 func (p *Project) prepareOrder() {
 	for _, s := range p.model.Services {
@@ -88,23 +86,41 @@ func (p *Project) prepareOrder() {
 				s.DependsOn[name] = types.ServiceDependency{Condition: types.ServiceConditionStarted}
 			}
 		}
-		if s.GetScale() > 0 && slices.ContainsFunc(p.awaited(s.Name, depends.Completed), required) {
+		if s.GetScale() > 0 && len(p.awaited(s.Name, depends.Completed)) > 0 {
 			p.model.Services[s.Name] = runOnce(s)
 		}
 	}
 }
 
-// runOnce sets the defaults of a service that is meant to end.
+// runOnce makes a migration of a service that others wait for, unless its own settings rule that out.
 func runOnce(s types.ServiceConfig) types.ServiceConfig {
 	s.Deploy = cmp.Or(s.Deploy, &types.DeployConfig{})
+	if s.Deploy.Mode == "global" {
+		return s
+	}
 	if s.Deploy.RestartPolicy == nil {
 		s.Restart = cmp.Or(s.Restart, types.RestartPolicyNo)
 	}
-	if !strings.HasSuffix(s.Deploy.Mode, "-job") { // a rollout takes the end of a task for a failure
-		s.Deploy.UpdateConfig = cmp.Or(s.Deploy.UpdateConfig, &types.UpdateConfig{})
-		s.Deploy.UpdateConfig.FailureAction = cmp.Or(s.Deploy.UpdateConfig.FailureAction, "continue")
+	if isJob(s) || alwaysRestarts(s) {
+		return s
+	}
+	s.Deploy.UpdateConfig = cmp.Or(s.Deploy.UpdateConfig, &types.UpdateConfig{})
+	action := &s.Deploy.UpdateConfig.FailureAction
+	if *action = cmp.Or(*action, "continue"); *action == "continue" { // a rollback would run the old version
+		s.Deploy.Labels = s.Deploy.Labels.Add(depends.LabelCompose, depends.AsMigration(s.Deploy.Labels[depends.LabelCompose]))
 	}
 	return s
+}
+
+func isJob(s types.ServiceConfig) bool {
+	return s.Deploy != nil && strings.HasSuffix(s.Deploy.Mode, "-job")
+}
+
+func alwaysRestarts(s types.ServiceConfig) bool {
+	if policy := s.Deploy.RestartPolicy; policy != nil {
+		return policy.Condition != "none" && policy.Condition != "on-failure"
+	}
+	return s.Restart == types.RestartPolicyAlways || s.Restart == types.RestartPolicyUnlessStopped
 }
 
 // Stages returns the stages of the project, at least one.

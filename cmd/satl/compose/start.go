@@ -89,7 +89,7 @@ func (p *Project) inheritProbe(s *types.ServiceConfig) {
 
 // awaitsHealthOf reports whether a service of any profile waits until s is healthy.
 func (p *Project) awaitsHealthOf(s *types.ServiceConfig) bool {
-	if s.Deploy != nil && strings.HasSuffix(s.Deploy.Mode, "-job") {
+	if isJob(*s) {
 		return false // it waits for the job's end, and the image's probe is probably meant for a server
 	}
 	return len(p.awaited(s.Name, depends.Healthy)) > 0

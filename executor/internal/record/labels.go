@@ -3,11 +3,13 @@
 package record
 
 import (
+	"strings"
 	"time"
 
 	"satld/healthcheck"
 	"satld/internal/composename"
 	"satld/internal/condition"
+	"satld/internal/depends"
 	"satld/internal/preset"
 	"satld/internal/replica"
 	"satld/internal/restart"
@@ -64,8 +66,8 @@ func (r *Record) SetServiceLabels(labels map[string]string) error {
 	r.NotReadyNames = labels[healthcheck.LabelNotReady] == "true"
 	r.ReplaceLimited = labels[healthcheck.LabelReplaceParallelism] != ""
 	r.Requires, r.Stack = labels[healthcheck.LabelRequires], labels[swarmspec.LabelStack]
-	r.After = labels[swarmspec.LabelAfter]
 	r.Key = labels[composename.LabelKey]
+	r.After = strings.Join(depends.Names(labels), ",")
 	r.Ports = swarmspec.SetProxyProtocol(r.Ports, labels)
 	return nil
 }

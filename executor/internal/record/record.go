@@ -61,7 +61,7 @@ type Record struct {
 	DrainFollows   bool          `json:",omitempty"` // there is no such label: the drain also lasts while clients use the task
 	ReplaceLimited bool          `json:"InTurn"`     // service label satl.health.replace-parallelism: the leader must permit its replacement
 	Requires       string        `json:",omitempty"` // service label satl.health.requires
-	After          string        `json:",omitempty"` // service label satl.start.after
+	After          string        `json:",omitempty"` // the services that it starts after, separated by commas
 	Stack          string        `json:",omitempty"` // in which the names of required services are looked up first
 	Key            string        `json:",omitempty"` // service label satl.stack.service
 	Host           bool          // uses the host's own network stack

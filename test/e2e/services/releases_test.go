@@ -161,18 +161,27 @@ func TestReleasesOfAProject(t *testing.T) {
 	d.ExpectSatl(1, "the stack was rolled back", up("2", "exit 3")+" --atomic")
 	expectVersion(d, "1", both...)
 
-	_, kill := d.Background(filepath.Join(harness.Bin, "satl"), strings.Fields(up("3", "touch /data/began; sleep 600"))...)
+	_, kill := d.Background(filepath.Join(harness.Bin, "satl"), strings.Fields(up("3", "touch /data/began; until test -e /data/go; do usleep 50000; done; echo ended >>/data/runs"))...)
 	harness.Eventually(t, time.Minute, "the migration runs", func() bool {
 		_, err := os.Stat(filepath.Join(data, "began"))
 		return err == nil
 	})
 	kill()
+	d.Background(filepath.Join(harness.Bin, "satl"), strings.Fields(up("4", "true"))...)
+	harness.Eventually(t, time.Minute, "the next migration waits", func() bool {
+		out, _ := d.Satl("status", "shop_migrate")
+		return strings.Contains(out, "waits until the previous run has ended")
+	})
+	harness.WriteFile(t, filepath.Join(data, "go"), "")
+	harness.Eventually(t, time.Minute, "the deploy reaches web", func() bool {
+		return slices.Contains(d.Service("shop_web").Spec.TaskTemplate.ContainerSpec.Env, "V=4")
+	})
 	d.ExpectSatl(0, "", up("4", "true"))
 	d.ExpectSatl(0, "", up("4", "true"))
 	d.ExpectSatl(0, "5,completed\n4,superseded\n3,completed\n2,failed\n1,completed", "compose -f "+file+" versions --format {{.Number}},{{.Outcome}}")
 	d.ExpectSatl(0, "shop_migrate is left as it is", "compose -f "+file+" rollback")
 	expectVersion(d, "1", both...)
-	expectRuns(t, data, "1 2 3 4")
+	expectRuns(t, data, "1 2 3 ended 4")
 	d.ExpectSatl(0, "stack shop: release 6, completed", "status shop")
 }
 
