@@ -22,7 +22,7 @@ const DefaultDelay = restart.DefaultDelay
 // allows one. It does not look at the budget.
 func endOf(p restart.Policy, t *api.Task) taskstate.End {
 	switch {
-	case p.Allows(t.Status.State == api.TaskStateCompleted):
+	case restartsAfterEnd(p, t):
 		return taskstate.NoEnd
 	case p.Condition == api.RestartOnNone:
 		return taskstate.NeverRestarted

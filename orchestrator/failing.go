@@ -52,7 +52,9 @@ func FailingSince(t *api.Task) time.Time {
 }
 
 // RestartsCompleted reports whether a task's policy replaces it even after exit code 0.
-func RestartsCompleted(t *api.Task) bool { return restart.PolicyOf(t).Condition == api.RestartOnAny }
+func RestartsCompleted(t *api.Task) bool {
+	return restart.PolicyOf(t).After(condition.Of(t).Ran).Allows(true)
+}
 
 // StartedAt returns when a task was due to start. Unlike Since, it stays when the daemon of its node restarts.
 func StartedAt(t *api.Task) time.Time { return loop.Later(createdAt(t), taskstate.Of(t).Restart.DueAt) }

@@ -89,6 +89,9 @@ func differsFromService(t *api.Task, state *taskstate.State, service *api.Servic
 	}
 	unbound := *t
 	unbound.Spec, unbound.SpecVersion = *specOf(t, state), specVersion(t, state)
+	if keepsPolicy(t, &service.Spec.Task) {
+		unbound.Spec.Restart = service.Spec.Task.Restart
+	}
 	if service.Spec.Annotations.Labels[LabelProxyProtocol] != t.ServiceAnnotations.Labels[LabelProxyProtocol] {
 		return true // a program that expects the header cannot do without, and the reverse
 	}

@@ -172,7 +172,11 @@ func (r restartPlanner) restart(sl *slot, t *api.Task) Change {
 	end := endOf(policy, t)
 	counts := !excused(t) || end != taskstate.NoEnd // a rollout must not go on from a slot that stays empty
 	if counts {
-		failed := r.recordOutcome(sl, old, didItsWork(t, policy) || r.exitsByDesign(sl, t))
+		completed := didItsWork(t, policy) || r.exitsByDesign(sl, t)
+		if end == taskstate.Completed && r.endsServer(sl, t) {
+			completed = false
+		}
+		failed := r.recordOutcome(sl, old, completed)
 		if failed && !r.firstCrashWithData(t) && newRolloutPlanner(r.snapshot).rollsBack(sl.key) {
 			return change // the rollback replaces the task
 		}
@@ -231,7 +235,7 @@ func (r restartPlanner) chargeCurrentSpec(t *api.Task) {
 
 // didItsWork reports whether a task has completed, and was meant to run once.
 func didItsWork(t *api.Task, p restart.Policy) bool {
-	if t.Status.State != api.TaskStateCompleted || p.Allows(true) {
+	if t.Status.State != api.TaskStateCompleted || restartsAfterEnd(p, t) {
 		return false
 	}
 	// One that is never restarted and has a port was meant to keep serving.

@@ -134,6 +134,7 @@ func (c Client) Complete(spec *swarm.ServiceSpec) {
 	s, container := c.project.model.Services[strings.TrimPrefix(spec.Name, c.project.Name+"_")], spec.TaskTemplate.ContainerSpec
 	container.Groups = s.GroupAdd
 	container.OomScoreAdj = s.OomScoreAdj
+	c.project.allowEnd(s, spec)
 	allowStart(spec, c.deployed[spec.Name])
 	keepPresetTimes(spec, c.deployed[spec.Name])
 	warnOfProbeDefaults(s.Name, spec, c.deployed[spec.Name])

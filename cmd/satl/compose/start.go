@@ -79,7 +79,7 @@ func (p *Project) inheritProbe(s *types.ServiceConfig) {
 	if hc != nil && (hc.Disable || len(hc.Test) > 0) {
 		return
 	}
-	if hasLabelBelow(s.Labels, "satl.health.") || hasLabelBelow(s.Labels, "satl.ready.") {
+	if hasProbeLabel(s.Labels) {
 		return
 	}
 	if hc != nil || p.awaitsHealthOf(s) {
@@ -93,6 +93,10 @@ func (p *Project) awaitsHealthOf(s *types.ServiceConfig) bool {
 		return false // it waits for the job's end, and the image's probe is probably meant for a server
 	}
 	return len(p.awaited(s.Name, depends.Healthy)) > 0
+}
+
+func hasProbeLabel(labels map[string]string) bool {
+	return hasLabelBelow(labels, "satl.health.") || hasLabelBelow(labels, "satl.ready.")
 }
 
 func hasLabelBelow(labels map[string]string, prefix string) bool {

@@ -60,6 +60,9 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 	if r.AwaitsProof() {
 		r.addProof(&c)
 	}
+	if c.Stop == condition.Ended && r.Alone.Unstated {
+		c.Ran = r.ranUntil(r.Finished)
+	}
 	c.NodeShort = r.NodeShort
 	if c.Stop == condition.Live || c.Health == condition.Replaceable {
 		c.Overload = r.Overload

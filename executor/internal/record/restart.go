@@ -121,6 +121,7 @@ const electionTime = 3 * time.Second
 type alone struct {
 	Policy    *restart.Policy // nil if the node must not restart it
 	HasFiles  bool            // secrets or configs, which a new daemon lacks until a manager sends them
+	Unstated  bool            `json:",omitempty"` // see restart.Unstated
 	Inherited restart.Tally   // from its predecessors
 	Own       restart.Tally   // its restarts by this node, which the leader adds to that
 	Next      restart.Tally   // Own, once the restart has happened that it waits for
@@ -131,6 +132,7 @@ type alone struct {
 func (a *alone) Assign(t *api.Task) {
 	spec := t.Spec.GetContainer()
 	a.Policy, a.HasFiles, a.Inherited = nil, len(spec.Secrets)+len(spec.Configs) > 0, restart.TallyOf(t.Annotations.Labels)
+	a.Unstated = restart.Unstated(&t.Spec)
 	if t.JobIteration == nil && t.DesiredState <= api.TaskStateRunning && !traits.OfTask(t).Roams() {
 		a.Policy = new(restart.PolicyOf(t))
 	}
@@ -139,7 +141,7 @@ func (a *alone) Assign(t *api.Task) {
 // PlanAlone decides whether the policy and the budget of a task that fails now allow a restart, and records when.
 func (r *Record) PlanAlone(now time.Time) bool {
 	p, own := r.Alone.Policy, r.Alone.Own
-	if p == nil || r.Discarded || !p.Allows(!r.Failed()) {
+	if p == nil || r.Discarded || !p.After(r.ranUntil(now)).Allows(!r.Failed()) {
 		return false
 	}
 	delay := p.Delay
@@ -156,3 +158,6 @@ func (r *Record) PlanAlone(now time.Time) bool {
 	r.Alone.Next, r.RestartAt, r.RestartDelay = own, now.Add(max(delay, electionTime)), 0
 	return true
 }
+
+// ranUntil returns the length of the last run. It is never 0, which would mean that it is unknown.
+func (r Record) ranUntil(end time.Time) time.Duration { return max(end.Sub(r.Started), 1) }

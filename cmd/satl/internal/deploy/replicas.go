@@ -15,9 +15,13 @@ import (
 	"satld/internal/traits"
 )
 
-// identifyReplicas gives the services of a Compose project their replica.ID. renew, which may be nil, selects those that get a new one.
+// identifyReplicas gives the services of a Compose project their replica.ID, and keeps their restart policy.
+// renew, which may be nil, selects those that get a new ID.
 func (p *Plan) identifyReplicas(ctx context.Context, renew func(service string) bool) error {
 	for _, s := range p.Services {
+		if err := p.daemon.keepRestarts(ctx, s); err != nil {
+			return err
+		}
 		before := s.Before
 		s.renewed = renew != nil && renew(s.Key()) && traits.OfRequest(&s.declared).Lifetime != traits.Job
 		if s.renewed {

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package orchestrator
+
+import (
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/condition"
+	"satld/internal/restart"
+)
+
+// This file has the rules for a Compose service without the key restart. See restart.UnstatedWindow.
+
+// restartsAfterEnd reports whether a policy replaces a task that has ended. It does not look at the budget.
+func restartsAfterEnd(p restart.Policy, t *api.Task) bool {
+	return p.After(condition.Of(t).Ran).Allows(t.Status.State == api.TaskStateCompleted)
+}
+
+// endsServer reports whether a task that may have completed replaces one that kept running, in an update that is
+// meant to prevent an outage. The new version may fail to stay in the foreground, so its end fails that update.
+func (s *snapshot) endsServer(sl *slot, t *api.Task) bool {
+	guarded := s.rollout.config.action == api.UpdateConfig_ROLLBACK || s.rollout.config.startFirst
+	if !guarded || !restart.Unstated(&t.Spec) {
+		return false
+	}
+	old := firstOf(sl.live(), s.isOutdated)
+	if old == nil {
+		old = firstOf(sl.tasks, s.isOutdated)
+	}
+	if old == nil || !FailingSince(old).IsZero() && since(t).Sub(StartedAt(old)) < StableAfter {
+		return false // this update may be the repair of a one-time command
+	}
+	return !EndedByItself(old)
+}
+
+// keepsPolicy reports whether a task need not be replaced for the restart policy of a spec.
+func keepsPolicy(t *api.Task, spec *api.TaskSpec) bool {
+	if t.Status.State != api.TaskStateCompleted {
+		return restart.Unstated(&t.Spec) && spec.Restart == nil // an earlier client has deployed the same file
+	}
+	// A file has begun or ceased to wait for its completion.
+	unstated := restart.Unstated(&t.Spec) || restart.Unstated(spec)
+	return unstated && !RestartsCompleted(t) && !restart.Always(spec)
+}

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package orchestrator
+
+import (
+	"testing"
+	"time"
+
+	gogotypes "github.com/gogo/protobuf/types"
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/condition"
+	"satld/internal/restart"
+)
+
+func unstated(spec *api.ServiceSpec) {
+	spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnFailure, Window: gogotypes.DurationProto(restart.UnstatedWindow)}
+}
+
+func TestServiceWithoutRestartCompletes(t *testing.T) {
+	simulate(t, 1, func(s *sim) {
+		s.setScript(func(*api.Task) script { return script{lives: time.Second, complete: true} })
+		s.create(simSpec(1, unstated))
+		s.expectResults("v1 complete")
+		s.change(func(spec *api.ServiceSpec) { spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnNone} })
+		s.expectResults("v1 complete")
+		s.image("v2")
+		s.expectResults("v1 complete, v2 complete")
+		s.change(unstated)
+		s.expectResults("v1 complete, v2 complete")
+		s.change(func(spec *api.ServiceSpec) { spec.Task.Restart = nil })
+		s.await(time.Minute, "restart: always applies", func() bool { return len(s.tasks()) > 3 })
+	})
+}
+
+func TestServerWithoutRestartKeepsServing(t *testing.T) {
+	for name, end := range map[string]func(*sim, *api.Task){
+		"late exit with 0": func(*sim, *api.Task) { time.Sleep(time.Hour) },
+		"crash":            (*sim).fail,
+		"unhealthy":        func(s *sim, x *api.Task) { s.failWith(x, condition.TextUnhealthy) },
+		"reboot":           func(s *sim, x *api.Task) { s.failWith(x, condition.TextMachineRestarted) },
+		"drain":            func(s *sim, x *api.Task) { s.availability(x.NodeID, api.NodeAvailabilityDrain) },
+		"update that exits with 0": func(s *sim, _ *api.Task) {
+			s.change(func(spec *api.ServiceSpec) {
+				spec.Task.GetContainer().Image, spec.Update.FailureAction = "v2", api.UpdateConfig_ROLLBACK
+			})
+			s.awaitStatus(api.UpdateStatus_ROLLBACK_COMPLETED)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 2, func(s *sim) {
+				s.setScript(func(x *api.Task) script {
+					lives := map[string]time.Duration{"v1": time.Hour, "v2": time.Second}
+					return script{start: time.Second, lives: lives[imageOf(x)], complete: true}
+				})
+				s.create(simSpec(1, unstated))
+				s.awaitServing("v1", 1)
+				first := s.serving()[0]
+				end(s, first)
+				s.await(time.Minute, "a successor serves", func() bool { return s.images("v1") == 1 && s.serving()[0].ID != first.ID })
+			})
+		})
+	}
+}
+
+func TestEarlierClientKeepsServerWithoutRestart(t *testing.T) {
+	simulate(t, 1, func(s *sim) {
+		s.create(simSpec(1, unstated))
+		s.awaitServing("v1", 1)
+		s.change(func(spec *api.ServiceSpec) { spec.Task.Restart = nil })
+		s.expectResults("v1 running")
+	})
+}
