@@ -13,12 +13,14 @@ import (
 
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
+	"satld/internal/depends"
 )
 
 // newComposeStart returns `satl compose start`.
 func newComposeStart(docker command.Cli, project inProject) *cobra.Command {
 	cmd := &cobra.Command{Use: "start [OPTIONS] [SERVICE...]", Short: "Start stopped services, with as many replicas as the file says"}
 	flags := addEditFlags(cmd)
+	cmd.Flags().Bool("wait", false, "Wait even with --detach")
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
 		ctx := cmd.Context()
 		p, err := source.Load(ctx, args)
@@ -32,10 +34,7 @@ func newComposeStart(docker command.Cli, project inProject) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		replicas := map[string]uint64{}
-		for _, s := range p.Stack.Services {
-			replicas[s.Name] = *cmp.Or(s.Deploy.Replicas, new(uint64(1)))
-		}
+		replicas := replicasOf(p)
 		var stopped []swarm.Service
 		for _, s := range all {
 			switch n, inFile := replicas[deploy.Key(s.Spec)]; {
@@ -52,34 +51,96 @@ func newComposeStart(docker command.Cli, project inProject) *cobra.Command {
 	return cmd
 }
 
+// replicasOf returns how many replicas the file gives each service. p may be nil.
+func replicasOf(p *compose.Project) map[string]uint64 {
+	replicas := map[string]uint64{}
+	if p != nil {
+		for _, s := range p.Stack.Services {
+			replicas[s.Name] = *cmp.Or(s.Deploy.Replicas, new(uint64(1)))
+		}
+	}
+	return replicas
+}
+
 // newComposeRestart returns `satl compose restart`.
 func newComposeRestart(docker command.Cli, project inProject) *cobra.Command {
-	cmd := &cobra.Command{Use: "restart [OPTIONS] [SERVICE...]", Short: "Replace the tasks of the project, as an update does"}
-	flags := addEditFlags(cmd)
+	cmd := &cobra.Command{Use: "restart [OPTIONS] [SERVICE...]", Short: "Replace the tasks of the project, as an update does, and start stopped services"}
+	flags, timeout := addEditFlags(cmd), addStopTimeout(cmd)
+	noDeps := cmd.Flags().Bool("no-deps", false, "Do not restart the services that depend on the named ones with restart: true")
+	cmd.MarkFlagsMutuallyExclusive("detach", "timeout")
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
 		ctx := cmd.Context()
+		var p *compose.Project
+		var err error
+		if source.HasFile() {
+			if p, err = loadQuietly(ctx, source, args...); err != nil {
+				printLine(docker.Err(), "WARNING: the file is not used: %s", err.Error())
+				p = nil
+			}
+		}
 		services, err := deployedServices(ctx, docker, source.Name, args)
+		switch {
+		case err != nil:
+		case len(args) == 0:
+			inactive := func(s swarm.Service) bool { return p != nil && !p.Selects(deploy.Key(s.Spec)) }
+			services, err = withoutRuns(ctx, docker, slices.DeleteFunc(services, inactive))
+		case !*noDeps:
+			services, err = withFollowers(ctx, docker, source.Name, services)
+		}
 		if err != nil {
 			return err
 		}
-		if len(args) == 0 { // a migration or backup runs only if it is named
-			services = slices.DeleteFunc(services, func(s swarm.Service) bool { return s.JobStatus != nil })
-			if services, err = withoutOneTime(ctx, docker, services); err != nil {
-				return err
-			}
-		}
-		var running []swarm.Service
-		for _, s := range services {
-			if isStopped(s.Spec) {
-				printLine(docker.Err(), "WARNING: service %s stays stopped: use 'satl compose start'", s.Spec.Name)
-			} else {
-				running = append(running, s)
-			}
-		}
 		d := deployment{docker: docker, flags: flags, stack: deploy.Stack{Name: source.Name}}
-		return d.edit(ctx, running, "Restarting", func(spec *swarm.ServiceSpec) { spec.TaskTemplate.ForceUpdate++ })
+		return d.restart(ctx, services, replicasOf(p), timeout)
 	})
 	return cmd
+}
+
+// restart replaces the tasks of services, and starts the stopped ones with their replicas.
+func (d deployment) restart(ctx context.Context, selected []swarm.Service, replicas map[string]uint64, timeout stopTimeout) error {
+	var services []swarm.Service
+	var keys []string
+	for _, s := range selected {
+		if key := deploy.Key(s.Spec); isStopped(s.Spec) && replicas[key] == 0 {
+			printLine(d.docker.Err(), "WARNING: service %s stays stopped: the file gives it no replicas", s.Spec.Name)
+		} else {
+			services, keys = append(services, s), append(keys, key)
+		}
+	}
+	change := func(spec *swarm.ServiceSpec) {
+		if isStopped(*spec) {
+			markStarted(spec, replicas[deploy.Key(*spec)])
+		} else {
+			spec.TaskTemplate.ForceUpdate++
+		}
+	}
+	return timeout.during(ctx, deployedProject(d.docker, d.stack.Name).Only(keys), func() error { return d.edit(ctx, services, "Restarting", change) })
+}
+
+// withoutRuns leaves out what a restart would run, such as a migration or a backup. These run only if they are named.
+func withoutRuns(ctx context.Context, docker command.Cli, services []swarm.Service) ([]swarm.Service, error) {
+	return withoutOneTime(ctx, docker, slices.DeleteFunc(services, func(s swarm.Service) bool { return s.JobStatus != nil && !isStopped(s.Spec) }))
+}
+
+// withFollowers adds the running services that depend on the named ones with restart: true, directly or not.
+func withFollowers(ctx context.Context, docker command.Cli, stack string, named []swarm.Service) ([]swarm.Service, error) {
+	all, err := stackServices(ctx, docker, stack)
+	if err != nil {
+		return nil, err
+	}
+	restarts := map[string]bool{}
+	for _, s := range named {
+		restarts[s.Spec.Name] = true
+	}
+	var followers []swarm.Service
+	for _, s := range deploy.NewEdit(newDeployDaemon(docker), stack, all).Services {
+		follows := slices.ContainsFunc(s.After, func(d depends.Dependency) bool { return d.Restart && restarts[d.Name] })
+		if follows && !restarts[s.Name] && !isStopped(s.Before.Spec) {
+			restarts[s.Name], followers = true, append(followers, *s.Before)
+		}
+	}
+	followers, err = withoutRuns(ctx, docker, followers)
+	return append(named, followers...), err
 }
 
 func addEditFlags(cmd *cobra.Command) *deployFlags {
@@ -94,7 +155,7 @@ func (d deployment) edit(ctx context.Context, services []swarm.Service, verb str
 	if len(services) == 0 {
 		return nil
 	}
-	d.wait = !isSet(d.flags.cmd, "detach") || d.flags.waits()
+	d.wait = !isSet(d.flags.cmd, "detach") || isSet(d.flags.cmd, "wait") || d.flags.waits()
 	w := newDeployWatch(d)
 	plan := deploy.NewEdit(w.daemon, d.stack.Name, services)
 	if err := plan.AnnounceRestart(ctx, verb, change); err != nil {

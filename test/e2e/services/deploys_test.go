@@ -86,6 +86,11 @@ func TestOneOrderOfDependencies(t *testing.T) {
 	p.expectJournal("db3 +db3")
 	p.ExpectSatl(0, "", p.up(p.service("db", "4", ""), p.service("app", "1", "db: {condition: service_healthy, restart: true}")))
 	p.expectJournal("db4 +db4 app1 +app1")
+	p.ExpectSatl(0, "", p.compose("restart -t 1 db"))
+	p.expectJournal("db4 +db4 app1 +app1")
+	p.ExpectSatl(0, "", p.compose("stop app"))
+	p.ExpectSatl(0, "", p.compose("restart"))
+	p.expectJournal("db4 +db4 app1 +app1")
 
 	p.ExpectSatl(1, "not deployed: it comes after shop_db", up("bad", "5")+" -d")
 	expectVersion(p.Daemon, "1", "shop_app")
