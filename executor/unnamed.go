@@ -65,13 +65,13 @@ func hasAnonymous(r Record) bool {
 // has created mount points in them, because a jail's are removed with it.
 func (v *containerVolumes) notePristine(ctx context.Context, c *Container) error {
 	rec := c.record()
+	if !hasAnonymous(rec) || !rec.Started.IsZero() {
+		return nil
+	}
 	// Any task of the service becomes its replica if a scale-down leaves only that one.
 	t := c.assignment()
 	mayBecomeReplica := t != nil && replica.In(t.ServiceAnnotations.Labels) != ""
 	if rec.Replica == "" && !mayBecomeReplica {
-		return nil
-	}
-	if !hasAnonymous(rec) || !rec.Started.IsZero() {
 		return nil
 	}
 	mounts := slices.Clone(rec.Mounts)

@@ -151,10 +151,13 @@ func failed(t *api.Task) bool {
 // rejected reports whether a task has failed before its start, as for a missing image. A successor that starts is past that.
 func rejected(t *api.Task) bool { return t.Status.State == api.TaskStateRejected }
 
+func prepared(t *api.Task) bool {
+	return t.Status.State == api.TaskStateReady && t.DesiredState == api.TaskStateReady
+}
+
 // awaitsTurn reports whether a task is prepared, and waits for more than its restart delay.
 func awaitsTurn(t *api.Task, now time.Time) bool {
-	prepared := t.Status.State == api.TaskStateReady && t.DesiredState == api.TaskStateReady
-	return prepared && taskstate.Of(t).Restart.DueAt.Before(now)
+	return prepared(t) && taskstate.Of(t).Restart.DueAt.Before(now)
 }
 
 // overdue returns why a rollout has given up on a task that has not failed by itself, or "".
@@ -213,7 +216,7 @@ func NotServing(t *api.Task, node *api.Node, now time.Time) string {
 			return waits + "; " + why
 		case waits != "":
 			return waits
-		case t.Status.State == api.TaskStateReady && t.DesiredState == api.TaskStateReady:
+		case prepared(t):
 			return "prepared, waiting for its turn"
 		}
 		return why

@@ -79,11 +79,3 @@ func IsScaledToZero(spec swarm.ServiceSpec) bool {
 	r := spec.Mode.Replicated
 	return r != nil && r.Replicas != nil && *r.Replicas == 0
 }
-
-// StopOrder returns the services in groups, each before those that its services start after.
-func (p *Plan) StopOrder() (groups [][]*Service) {
-	for _, names := range p.graph.StopOrder() {
-		groups = append(groups, p.named(names...))
-	}
-	return groups
-}
