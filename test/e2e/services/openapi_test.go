@@ -217,6 +217,11 @@ func (a checkedAPI) callStacks() {
 	a.call(200, "POST /stacks/shop/rollback", `{"Release": 1}`)
 	a.call(200, "GET /stacks/shop/releases", "")
 	a.call(200, "GET /status?service=shop", "")
+	a.call(200, "POST /stacks/shop/deploys", `{"Services": [{"Spec": `+spec("app:2")+`}]}`)
+	a.call(400, "POST /stacks/shop/deploys", `{"Timeout": 1}`)
+	var begun struct{ ID string }
+	a.MustCall(http.MethodPost, "/satl/v1/stacks/shop/deploys", json.RawMessage(`{"Atomic": true, "Services": [{"Spec": `+spec("app:1")+`}]}`), &begun)
+	a.call(200, "GET /stacks/shop/deploys/"+begun.ID, "")
 	a.call(400, "POST /stacks/shop/deploy", `{"Services": 1}`)
 	a.call(200, "POST /secrets/match", `{"IDs": ["none"], "Data": "eA=="}`)
 }
