@@ -53,6 +53,9 @@ func TestDifferential(t *testing.T) {
 					return
 				}
 			}
+			if !t.Failed() {
+				t.Log("no fault") // go test prints the results only after the last seed
+			}
 		})
 	}
 }

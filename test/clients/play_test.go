@@ -57,14 +57,19 @@ type stepError struct {
 }
 
 func (e *stepError) Error() string {
-	text := fmt.Sprintf("after step %d, %s:\n", len(e.steps), e.steps[len(e.steps)-1])
+	last := e.steps[len(e.steps)-1]
+	text := fmt.Sprintf("after step %d, %s:\n", len(e.steps), last)
 	if e.cause != nil {
 		text += fmt.Sprintln("  !", e.cause)
 	}
 	for _, d := range e.differences {
 		text += fmt.Sprintln("  !", d)
 	}
-	return fmt.Sprintf("%sThe steps:\n%sThe last command printed:\n%s", text, e.steps.WithoutFacts(), e.printed)
+	text += fmt.Sprintf("The steps:\n%sThe last command printed:\n%s", e.steps.WithoutFacts(), e.printed)
+	if last.Printed != "" {
+		text += "With Docker it printed:\n" + last.Printed
+	}
+	return text
 }
 
 // play plays a sequence in a new project. Docker's side stores its facts in the steps. The others
@@ -133,7 +138,7 @@ func (p *play) take(ctx context.Context, step *sequence.Step) ([]sequence.Differ
 		}
 		maps.Copy(facts, result)
 		if p.isDocker() {
-			step.Docker = facts
+			step.Docker, step.Printed = facts, p.printed
 			return nil, nil
 		}
 		faults := p.judge.Faults(*step, facts)

@@ -163,7 +163,12 @@ func (g *generator) stop() {
 }
 
 func (g *generator) down() {
-	g.add(Compose, g.profile(), "down", g.pick("", "", "-v", g.server()))
+	profile, what := g.profile(), g.pick("", "", "-v", g.server())
+	if what == "db" && g.has("base") {
+		// Docker would remove the network, and then fail to start the exited container that it has kept.
+		what = "web"
+	}
+	g.add(Compose, profile, "down", what)
 	g.edit(30)
 	g.up("")
 }

@@ -29,6 +29,8 @@ type Step struct {
 	Args []string
 	// Docker is what was observed with Docker after the step.
 	Docker Facts
+	// Printed is what Docker Compose printed. It explains a failure, and is not recorded.
+	Printed string
 }
 
 func (s Step) String() string { return string(s.Verb) + " " + strings.Join(s.Args, " ") }
