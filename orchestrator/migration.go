@@ -13,6 +13,7 @@ import (
 	"satld/internal/jobrun"
 	"satld/internal/restart"
 	"satld/internal/revision"
+	"satld/internal/storepeek"
 	"satld/internal/taskstate"
 )
 
@@ -135,8 +136,11 @@ func (m migrationPlanner) giveUp(t *api.Task, why string) *api.Task {
 // AbandonMigration lets the running tasks of a migration finish, and keeps others from starting until the next deploy,
 // as a rollback does with a job. It leaves any other service as it is.
 func AbandonMigration(tx store.Tx, serviceID string, now time.Time) error {
+	if storepeek.Service(tx, serviceID) == nil {
+		return nil
+	}
 	v := viewOf(tx, serviceID, "")
-	if v.Service == nil || !v.migrates() {
+	if !v.migrates() {
 		return nil
 	}
 	m := migrationPlanner{newSnapshot(v, now)}

@@ -37,7 +37,8 @@ type Deploy struct {
 	Undoes          bool // it is the Rollback of one deploy, not of the whole stack
 	Atomic          bool
 	Timeout         time.Duration
-	Items           []*Item // once it has begun, each after those that it waits for
+	Items           []*Item  // once it has begun, each after those that it waits for
+	Abandons        []string `json:",omitempty"` // the migrations that a rollback leaves as they are, and that get no further attempt
 
 	Created time.Time
 	State   satl.DeployState

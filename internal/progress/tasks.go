@@ -3,6 +3,8 @@
 package progress
 
 import (
+	"slices"
+
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/internal/reason"
@@ -23,7 +25,7 @@ func Exhausted(tasks []swarm.Task, replicas *uint64, never bool) (slot int, why 
 	}
 	for n, t := range last {
 		switch {
-		case t.DesiredState == swarm.TaskStateShutdown && reason.BudgetExhausted.In(t.Status.Err), never && failed(t):
+		case t.DesiredState == swarm.TaskStateShutdown && reason.BudgetExhausted.In(t.Status.Err), never && (failed(t) || interrupted(t)):
 			if slot == 0 || n < slot {
 				slot, why = n, t.Status.Err
 			}
@@ -42,7 +44,12 @@ func Completed(tasks []swarm.Task, replicas *uint64) bool {
 	for _, t := range tasks {
 		switch t.Status.State {
 		case swarm.TaskStateComplete:
-			done[t.Slot] = true
+			repeated := func(o swarm.Task) bool {
+				return o.Slot == t.Slot && o.CreatedAt.After(t.CreatedAt) && (failed(o) || interrupted(o))
+			}
+			if t.Slot == 0 || !slices.ContainsFunc(tasks, repeated) {
+				done[t.Slot] = true
+			}
 		case swarm.TaskStateFailed, swarm.TaskStateShutdown, swarm.TaskStateRejected, swarm.TaskStateOrphaned, swarm.TaskStateRemove:
 		default:
 			return false
@@ -53,4 +60,9 @@ func Completed(tasks []swarm.Task, replicas *uint64) bool {
 
 func failed(t swarm.Task) bool {
 	return t.Status.State == swarm.TaskStateFailed || t.Status.State == swarm.TaskStateRejected
+}
+
+// interrupted reports whether a run was cut short, as at the deadline of a drain.
+func interrupted(t swarm.Task) bool {
+	return t.Status.State == swarm.TaskStateShutdown && t.Status.Err != ""
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/identity"
 
+	"satld/internal/depends"
 	"satld/internal/deploys"
 	"satld/internal/fault"
 	"satld/internal/revision"
@@ -24,6 +25,7 @@ type Rollback struct {
 	Specs    []*api.ServiceSpec // copies
 	Added    []string           // services to remove, which others may use until they are back
 	InTheWay []string           // services to remove first, because they have a port or data of the release
+	Abandons []string           // see deploys.Deploy
 	Notes    []string           // why other services stay as they are
 }
 
@@ -54,10 +56,12 @@ func (s *Stack) planReturn(p *Rollback, spec *api.ServiceSpec, oneOff bool) {
 	name := spec.Annotations.Name
 	svc, exists := s.live[name]
 	same := exists && equivalent(spec, &svc.Spec)
+	oneOff = oneOff || depends.IsMigration(spec.Annotations.Labels) // it may have been deployed without its clients
 	switch {
 	case same && (oneOff || isJob(spec)):
 	case same && svc.history.Current().Outcome != revision.Failed:
 	case oneOff && !isJob(spec):
+		p.Abandons = append(p.Abandons, name)
 		p.Notes = append(p.Notes, fmt.Sprintf("service %s is left as it is: it runs once, and a rollback would run it again", name))
 	default:
 		p.Specs = append(p.Specs, spec.Copy())
@@ -105,7 +109,7 @@ func (s *Stack) consistsOf(r *Release, specs map[string]*api.ServiceSpec) bool {
 
 // Deploy returns the deploy that carries out a rollback. With keepAdded, it removes the added services last.
 func (p Rollback) Deploy(stack string, keepAdded bool) *deploys.Deploy {
-	d := &deploys.Deploy{ID: identity.NewID(), Stack: stack, Kind: deploys.Rollback, Returns: p.To, Notes: p.Notes}
+	d := &deploys.Deploy{ID: identity.NewID(), Stack: stack, Kind: deploys.Rollback, Returns: p.To, Notes: p.Notes, Abandons: p.Abandons}
 	d.Add(p.Specs, p.InTheWay)
 	for _, name := range p.Added {
 		d.Items = append(d.Items, &deploys.Item{Name: name, Remove: true, Last: keepAdded})
@@ -133,12 +137,13 @@ func (s *Stack) chooseTarget(number uint64) (*Release, error) {
 // planRemoval decides about a service that the release lacks.
 func (s *Stack) planRemoval(p *Rollback, name string) {
 	svc := s.live[name]
-	ends := isJob(&svc.Spec) || s.Current().Services[name].OneOff
+	ends := isJob(&svc.Spec) || depends.IsMigration(svc.Spec.Annotations.Labels) || s.Current().Services[name].OneOff
 	runs := slices.ContainsFunc(storepeek.TasksOf(s.tx, svc.ID), func(t *api.Task) bool {
 		return active(t) && t.Status.State >= api.TaskStateStarting
 	})
 	switch {
 	case ends && runs:
+		p.Abandons = append(p.Abandons, name)
 		p.Notes = append(p.Notes, fmt.Sprintf("service %s was added since, but is in the middle of a run: remove it later", name))
 	case slices.ContainsFunc(p.Specs, func(spec *api.ServiceSpec) bool {
 		return sharePort(spec, &svc.Spec) || len(s.takenData(spec, &svc.Spec)) > 0

@@ -97,6 +97,11 @@ func (r *deployRunner) begin(ctx context.Context, d *deploys.Deploy) error {
 	if err != nil {
 		return err
 	}
+	for _, name := range d.Abandons {
+		if err := orchestrator.AbandonMigration(r.tx, stack.Mark(name).ID, r.now); err != nil {
+			return err
+		}
+	}
 	for _, old := range superseded {
 		if err := old.Save(r.tx); err != nil {
 			return err

@@ -47,9 +47,6 @@ func (w *stackWriter) writeAll(ctx context.Context) error {
 	}
 	if w.RollsBack() {
 		w.keepReplicas()
-		if err := w.abandonMigrations(); err != nil {
-			return err
-		}
 	}
 	if err := limits.CheckServices(w.tx, w.specs...); err != nil {
 		return err
@@ -62,28 +59,6 @@ func (w *stackWriter) writeAll(ctx context.Context) error {
 		}
 		if err != nil {
 			return fmt.Errorf("service %s: %w", spec.Annotations.Name, err)
-		}
-	}
-	return nil
-}
-
-// abandonMigrations keeps the migrations that a rollback leaves behind from starting, or from being retried.
-func (w *stackWriter) abandonMigrations() error {
-	stack := stacks.Read(w.tx, orchestrator.Revisions, w.Stack, w.now)
-	target := stack.Numbered(w.Returns)
-	if target == nil {
-		return nil // it has expired since the rollback's first step
-	}
-	for s := range storepeek.EachService(w.tx) {
-		if stacks.Of(&s.Spec) != w.Stack {
-			continue
-		}
-		name := s.Spec.Annotations.Name
-		if wanted := stack.Spec(target, name); wanted != nil && revision.Same(wanted, &s.Spec) {
-			continue
-		}
-		if err := orchestrator.AbandonMigration(w.tx, s.ID, w.now); err != nil {
-			return fmt.Errorf("abandon migration %s: %w", name, err)
 		}
 	}
 	return nil
