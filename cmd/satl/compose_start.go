@@ -13,6 +13,7 @@ import (
 
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
+	"satld/cmd/satl/internal/lifecycle"
 	"satld/internal/depends"
 )
 
@@ -34,11 +35,15 @@ func newComposeStart(docker command.Cli, project inProject) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		tasks, err := deployedProject(docker, p.Name).Replicas(ctx)
+		if err != nil {
+			return err
+		}
 		replicas := replicasOf(p)
 		var stopped []swarm.Service
 		for _, s := range all {
 			switch n, inFile := replicas[deploy.Key(s.Spec)]; {
-			case !isStopped(s.Spec):
+			case !isStopped(s.Spec) && !staysCrashed(s, tasks):
 			case n > 0:
 				stopped = append(stopped, s)
 			case !inFile && len(args) == 0:
@@ -46,9 +51,31 @@ func newComposeStart(docker command.Cli, project inProject) *cobra.Command {
 			}
 		}
 		d := deployment{docker: docker, flags: flags, stack: deploy.Stack{Name: p.Name}, stages: p.Stages()}
-		return d.edit(ctx, stopped, "Starting", func(spec *swarm.ServiceSpec) { markStarted(spec, replicas[deploy.Key(*spec)]) })
+		return d.edit(ctx, stopped, "Starting", withNewTasks(replicas))
 	})
 	return cmd
+}
+
+// staysCrashed reports whether all replicas of a service have failed, and are not restarted. A migration waits for its next deploy.
+func staysCrashed(s swarm.Service, replicas []lifecycle.Task) bool {
+	if s.JobStatus != nil || depends.IsMigration(s.Spec.Labels) {
+		return false
+	}
+	return !slices.ContainsFunc(replicas, func(t lifecycle.Task) bool {
+		crashed := staysExited(t) && t.Status.State != swarm.TaskStateComplete
+		return t.ServiceID == s.ID && !crashed
+	})
+}
+
+// withNewTasks returns the change that starts a stopped service with its replicas, and replaces the tasks of any other.
+func withNewTasks(replicas map[string]uint64) func(*swarm.ServiceSpec) {
+	return func(spec *swarm.ServiceSpec) {
+		if isStopped(*spec) {
+			markStarted(spec, replicas[deploy.Key(*spec)])
+		} else {
+			spec.TaskTemplate.ForceUpdate++
+		}
+	}
 }
 
 // replicasOf returns how many replicas the file gives each service. p may be nil.
@@ -107,13 +134,7 @@ func (d deployment) restart(ctx context.Context, selected []swarm.Service, repli
 			services, keys = append(services, s), append(keys, key)
 		}
 	}
-	change := func(spec *swarm.ServiceSpec) {
-		if isStopped(*spec) {
-			markStarted(spec, replicas[deploy.Key(*spec)])
-		} else {
-			spec.TaskTemplate.ForceUpdate++
-		}
-	}
+	change := withNewTasks(replicas)
 	return timeout.during(ctx, deployedProject(d.docker, d.stack.Name).Only(keys), func() error { return d.edit(ctx, services, "Restarting", change) })
 }
 

@@ -166,3 +166,14 @@ func TestAtomicUndoesOnlyItsOwnDeploy(t *testing.T) {
 	expectVersion(p.Daemon, "2", "shop_db", "shop_queue")
 	p.ExpectSatl(2, "not found", "status shop_cache")
 }
+
+func TestStartRevivesACrashedService(t *testing.T) {
+	harness.Parallel(t)
+	p := notingProject{harness.NewSite(t, 1).Nodes[0], harness.ControlDir(t)}
+	p.ExpectSatl(0, "", p.up(p.service("db", "1", "")+"\n    restart: 'no'", p.service("app", "1", afterDB)))
+	p.expectJournal("db1 +db1 app1 +app1")
+	harness.Signal(t, p.OnlyContainer("shop_db").State.Pid, syscall.SIGKILL)
+	p.AwaitTask(time.Minute, "shop_db", "it has crashed", harness.Failed)
+	p.ExpectSatl(0, "", p.compose("start"))
+	p.expectJournal("db1 +db1")
+}
