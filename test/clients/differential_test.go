@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -37,26 +38,35 @@ func TestDifferential(t *testing.T) {
 		t.Skip("SKIPPED: make clients compares new sequences with dockerd")
 	}
 	docker, satl := startSide(t, "dockerd", "Docker"), startSatlSides(t)
+	// Sequences mostly wait, so more of them run at once than -parallel allows. dockerd has subnets for 30.
+	turns := make(chan struct{}, min(5*runtime.NumCPU(), 25))
+	var all sync.WaitGroup
 	for seed := *firstSeed; seed < *firstSeed+*sequenceCount; seed++ {
-		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
-			t.Parallel()
-			steps := sequence.Generate(seed)
-			if err := docker.play(t.Context(), steps); err != nil {
-				t.Fatalf("Docker: %v", err)
-			}
-			for i, err := range playOnAll(t, satl, steps) {
-				if failure, ok := errors.AsType[*stepError](err); ok {
-					shortest := shorten(t.Context(), docker, satl[i], failure)
-					file := filepath.Join(t.ArtifactDir(), "shortest.steps")
-					nettest.Must(t, os.WriteFile(file, []byte(shortest.steps.String()), 0o600))
-					t.Logf("the shortest sequence that fails is in %s:\n%s", file, shortest.steps.WithoutFacts())
-					return
-				}
-			}
-			if !t.Failed() {
-				t.Log("no fault") // go test prints the results only after the last seed
-			}
+		turns <- struct{}{}
+		all.Go(func() {
+			defer func() { <-turns }()
+			t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) { playSeed(t, docker, satl, seed) })
 		})
+	}
+	all.Wait()
+}
+
+// playSeed plays a seed on all sides, and shortens its first failure.
+func playSeed(t *testing.T, docker *side, satl []*side, seed uint64) {
+	steps := sequence.Generate(seed)
+	if err := docker.play(t.Context(), steps); err != nil {
+		t.Fatalf("Docker: %v", err)
+	}
+	for i, err := range playOnAll(t, satl, steps) {
+		if failure, ok := errors.AsType[*stepError](err); ok {
+			shortest := shorten(t.Context(), docker, satl[i], failure)
+			file := filepath.Join(t.ArtifactDir(), "shortest.steps")
+			nettest.Must(t, os.WriteFile(file, []byte(shortest.steps.String()), 0o600))
+			t.Fatalf("the shortest sequence that fails is in %s:\n%s", file, shortest.steps.WithoutFacts())
+		}
+	}
+	if !t.Failed() {
+		t.Log("no fault") // go test prints the results only after the last seed
 	}
 }
 

@@ -37,12 +37,11 @@ func (s *side) isDocker() bool { return s.name == "dockerd" }
 // play is one sequence on one side.
 type play struct {
 	*side
-	at        sequence.Place
-	project   sequence.Project
-	journal   *journal
-	judge     *sequence.Judge
-	leftovers sequence.Leftovers
-	printed   string // by the last command
+	at      sequence.Place
+	project sequence.Project
+	journal *journal
+	judge   *sequence.Judge
+	printed string // by the last command
 }
 
 // plays counts the plays, to give each its own name and ports.
@@ -75,7 +74,7 @@ func (e *stepError) Error() string {
 // play plays a sequence in a new project. Docker's side stores its facts in the steps. The others
 // compare theirs, and return a stepError at the first fault.
 func (s *side) play(ctx context.Context, steps sequence.Sequence) (err error) {
-	p := &play{side: s, leftovers: sequence.Leftovers{}}
+	p := &play{side: s}
 	p.judge = sequence.NewJudge(&p.project)
 	if p.journal, err = openJournal(s.engine); err != nil {
 		return err
@@ -178,13 +177,10 @@ func (p *play) act(ctx context.Context, step sequence.Step) (sequence.Facts, err
 
 // mark writes data in the services that run on both engines, for later steps to find.
 func (p *play) mark(ctx context.Context, step sequence.Step, mark rune) error {
-	p.leftovers.Update(&p.project, step)
 	if step.Is("up") && step.Docker.Get(sequence.Exit, "") != "0" {
 		return nil // which services run is a race
 	}
-	onBoth := func(service string) bool {
-		return step.Docker.Get(sequence.Runs, service) != "" && !p.leftovers[service]
-	}
+	onBoth := func(service string) bool { return step.Docker.Get(sequence.Runs, service) != "" }
 	if err := p.tell(report.Request{Mark: string(mark)}, onBoth); err != nil || p.isDocker() {
 		return err
 	}

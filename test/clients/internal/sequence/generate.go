@@ -20,7 +20,7 @@ type generator struct {
 
 // Generate returns the sequence of a seed.
 func Generate(seed uint64) Sequence {
-	g := &generator{random: rand.New(rand.NewPCG(seed, 0))} //nolint:gosec // it must be repeatable
+	g := &generator{random: rand.New(rand.NewPCG(seed, 0))}
 	g.define()
 	if g.chance(15) {
 		g.run()
@@ -143,7 +143,7 @@ func (g *generator) crash() {
 	name := g.server()
 	g.add(Crash, name)
 	if policy := g.project.service(name).restart; policy == "" || policy == "no" {
-		g.up("")
+		g.add(Compose, g.pick("up", "up -d", "start", "restart"))
 	}
 }
 
@@ -163,12 +163,9 @@ func (g *generator) stop() {
 }
 
 func (g *generator) down() {
-	profile, what := g.profile(), g.pick("", "", "-v", g.server())
-	if what == "db" && g.has("base") {
-		// Docker would remove the network, and then fail to start the exited container that it has kept.
-		what = "web"
-	}
-	g.add(Compose, profile, "down", what)
+	// With these flags, Docker removes as much as satl. Only the last step of a sequence goes without them.
+	const all = "--profile=tools down --remove-orphans"
+	g.add(Compose, g.pick(all, all, all+" -v", "down "+g.server()))
 	g.edit(30)
 	g.up("")
 }

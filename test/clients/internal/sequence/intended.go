@@ -30,7 +30,8 @@ var intended = []intention{
 	{"a container becomes unhealthy", "leaves it running", "takes it out of traffic, and replaces it", specification, nil},
 	{"a container starts again, after `stop`, `restart` or a crash", "keeps its files", "creates a new one, so only volumes and bind mounts keep their files", specification, newContainer},
 	{"a service without `restart` crashes", "leaves it stopped", "restarts it, unless you write `restart: \"no\"`", release, restartsByDefault},
-	{"a service has completed, and is unchanged", "runs it again with each `up`, `start`, `restart`, or `run` of a client", "runs it again only if you name it in `restart`", release, completesOnce},
+	{"a service has completed, and is unchanged", "runs it again with each `up`, `start`, `restart`, or `run` of a client", "runs it again only with `restart SERVICE` or `up --force-recreate`", release, completesOnce},
+	{"a service without data is updated", "stops the old container first", "starts the new one first, with the [preset](health/preset.md)", noLoss, nil},
 	{"a migration fails during `up`", "has already stopped the services that changed", "keeps the old version of its clients serving", noLoss, survivesMigration},
 	{"`down` without names", "leaves orphans and the services of inactive profiles running", "removes them too, and keeps their named volumes", release, removesWholeStack},
 	{"a tag has moved, and there is no `pull_policy`", "keeps the local image", "asks the registry with each `up`, and gives all nodes that image", severalNodes, nil},
@@ -54,6 +55,9 @@ func completesOnce(e evidence) bool {
 		return false
 	}
 	if e.step.Is("restart") && slices.Contains(e.step.Args, e.Subject) {
+		return false
+	}
+	if slices.Contains(e.step.Args, "--force-recreate") && !e.before.project.namesService(e.step) {
 		return false
 	}
 	return e.Satl == "" && e.Docker == e.before.lastStarted[e.Subject]
@@ -81,7 +85,12 @@ func removesWholeStack(e evidence) bool {
 
 // isWholeDown reports whether a step is down without the name of a service.
 func (p *Project) isWholeDown(step Step) bool {
-	return step.Is("down") && !slices.ContainsFunc(step.Args, func(arg string) bool { return p.service(arg) != nil })
+	return step.Is("down") && !p.namesService(step)
+}
+
+// namesService reports whether a step names one of the project's services.
+func (p *Project) namesService(step Step) bool {
+	return slices.ContainsFunc(step.Args, func(arg string) bool { return p.service(arg) != nil })
 }
 
 func (s *Service) fails() bool { return s.role == migration && s.code != "0" }
@@ -92,17 +101,4 @@ func (p *Project) waitsForFailure(s *Service) bool {
 		other := p.service(need.on)
 		return other.fails() || p.waitsForFailure(other)
 	})
-}
-
-// Leftovers are the services that have outlasted a down with Docker. They get no more marks, because
-// satl has removed them, and could not write the same.
-type Leftovers map[string]bool
-
-// Update adds the leftovers of a step.
-func (l Leftovers) Update(p *Project, step Step) {
-	for key := range step.Docker {
-		if key.Aspect == Runs && p.isWholeDown(step) {
-			l[key.Subject] = true
-		}
-	}
 }

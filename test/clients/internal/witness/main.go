@@ -58,7 +58,7 @@ func main() {
 		fmt.Println(report.Prefix, version)
 		return
 	}
-	conn, err := net.Dial("tcp", os.Getenv("JOURNAL")) //nolint:gosec // the test's address
+	conn, err := net.Dial("tcp", os.Getenv("JOURNAL"))
 	must(err)
 	w := witness{conn: conn, requests: json.NewDecoder(conn)}
 	w.Process = report.Process{Service: os.Getenv("SERVICE"), Version: version, OneOff: role == "once", Started: started}
