@@ -141,7 +141,7 @@ func TestComposeRunUsesTheFile(t *testing.T) {
 }
 
 // The client talks to the manager, and the tasks run on the worker.
-func TestComposeCommands(t *testing.T) {
+func TestComposeCommandsReachAWorker(t *testing.T) {
 	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	s.Join(1, "worker")
