@@ -36,8 +36,8 @@ type composeRun struct {
 func newComposeRun(docker command.Cli, project inProject) *cobra.Command {
 	cmd, o := newRunCommand("Run a command once with a service's image, settings and data, as the file has them")
 	r := &composeRun{docker: docker, command: o}
-	r.images.DefaultPull = types.PullPolicyMissing // a command must not upgrade its database because a tag has moved
-	cmd.Flags().BoolVar(&r.noDeps, "no-deps", false, "Do not deploy the services that it depends on")
+	r.images.DefaultPull = types.PullPolicyMissing // a command gets the deployed image even if its tag has moved
+	cmd.Flags().BoolVar(&r.noDeps, "no-deps", false, "Neither start nor wait for the services that it depends on")
 	cmd.Flags().BoolVar(&r.rebuild, "build", false, "Build the images first, even if they exist")
 	addPullFlags(cmd, &r.images)
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
@@ -91,51 +91,69 @@ func (r *composeRun) prepare(ctx context.Context, source *compose.Source, servic
 	if err != nil {
 		return spec, err
 	}
-	keepFlagsOfUp(p, deployed)
+	keepPresets(p, deployed)
 	own := d.stack
 	own.File, own.Login = p.Only(func(name string) bool { return name == service }).Stack, savedLogin(r.docker)
-	if len(p.Stack.Services) > 1 {
-		others := p.Only(func(name string) bool { return name != service })
-		if err := startDependencies(ctx, d, others, depends.Of(own.File.Services[0].Deploy.Labels)); err != nil {
-			return spec, err
-		}
+	others := p.Only(func(name string) bool { return name != service })
+	if err := startDependencies(ctx, d, others, deployed); err != nil {
+		return spec, err
+	}
+	if err := r.awaitDependencies(ctx, others, conditionsFor(p, service, deployed)); err != nil {
+		return spec, err
 	}
 	return deploy.PrepareOneOff(ctx, newDeployDaemon(d.docker), own)
 }
 
-// keepFlagsOfUp keeps what --preset and --scale have given to deployed services. `run` has neither flag, and
-// must not restart a database for that.
-func keepFlagsOfUp(p *compose.Project, deployed []swarm.Service) {
+// keepPresets keeps what `up --preset` has given to deployed services, because `run` has no such flag.
+func keepPresets(p *compose.Project, deployed []swarm.Service) {
 	for _, old := range deployed {
-		i := slices.IndexFunc(p.Stack.Services, func(s composetypes.ServiceConfig) bool { return s.Name == deploy.Key(old.Spec) })
-		if i < 0 {
-			continue
-		}
-		s := &p.Stack.Services[i]
-		addPreset(s, old.Spec.Labels[preset.Label])
-		if r := old.Spec.Mode.Replicated; r != nil && !isStopped(old.Spec) {
-			s.Deploy.Replicas = r.Replicas
+		if i := slices.IndexFunc(p.Stack.Services, func(s composetypes.ServiceConfig) bool { return s.Name == deploy.Key(old.Spec) }); i >= 0 {
+			addPreset(&p.Stack.Services[i], old.Spec.Labels[preset.Label])
 		}
 	}
 }
 
-// startDependencies deploys a part of d's project, and waits for the conditions.
-func startDependencies(ctx context.Context, d deployment, part *compose.Project, conditions []depends.Dependency) error {
-	d.stack.File, d.stages = part.Stack, part.Stages()
-	if err := d.run(ctx); err != nil {
-		return err
+// startDependencies deploys those of the dependencies that are missing or stopped. Unlike Docker Compose it updates
+// no other: a nightly backup must not restart its database.
+func startDependencies(ctx context.Context, d deployment, dependencies *compose.Project, deployed []swarm.Service) error {
+	if kept := dependencies.Only(func(name string) bool { return !isAbsent(name, deployed) }); len(kept.Stack.Services) > 0 {
+		d.stack.File = kept.Stack
+		deploy.WarnOfChanges(ctx, newDeployDaemon(d.docker), d.stack)
 	}
+	absent := dependencies.Only(func(name string) bool { return isAbsent(name, deployed) })
+	if len(absent.Stack.Services) == 0 {
+		return nil
+	}
+	d.stack.File, d.stages = absent.Stack, absent.Stages()
+	return d.run(ctx)
+}
+
+// conditionsFor returns the dependencies of a service, and those of others on a service that was absent: a migration that
+// completed long ago does not show that its database is up again.
+func conditionsFor(p *compose.Project, service string, deployed []swarm.Service) (all []depends.Dependency) {
+	for _, s := range p.InStartOrder() {
+		for _, on := range depends.Of(s.Deploy.Labels) {
+			matters := s.Name == service || isAbsent(on.Name, deployed)
+			if matters && !slices.Contains(all, on) {
+				all = append(all, on)
+			}
+		}
+	}
+	return all
+}
+
+func (r *composeRun) awaitDependencies(ctx context.Context, dependencies *compose.Project, conditions []depends.Dependency) error {
 	for _, on := range conditions {
-		if !part.Selects(on.Name) {
+		if !dependencies.Selects(on.Name) {
 			continue
 		}
-		printLine(d.docker.Err(), "Waiting for %s: %s", on.Name, on.Condition.String())
-		err := deployedProject(d.docker, part.Name).AwaitDependency(ctx, on)
-		if err != nil && !on.Optional {
-			return fmt.Errorf("dependency %s has not reached %s: %w", on.Name, on.Condition, err)
-		}
-		if err != nil {
-			printLine(d.docker.Err(), "WARNING: optional dependency %s has not reached %s: %s", on.Name, on.Condition.String(), errorText(err))
+		printLine(r.docker.Err(), "Waiting for %s: %s", on.Name, on.Condition.String())
+		switch err := deployedProject(r.docker, dependencies.Name).AwaitDependency(ctx, on); {
+		case err == nil:
+		case on.Optional, on.Condition == depends.Started: // that does not ask for a service that works
+			printLine(r.docker.Err(), "WARNING: dependency %s does not work: %s", on.Name, errorText(err))
+		default:
+			return fmt.Errorf("dependency %s has not reached %s: %w: use 'satl compose up %[1]s', or --no-deps", on.Name, on.Condition, err)
 		}
 	}
 	return nil

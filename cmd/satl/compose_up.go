@@ -126,9 +126,14 @@ func (u *composeUp) skipAbsent(ctx context.Context, p *compose.Project) error {
 	}
 	p.DoNotAwait(func(service string) bool {
 		leftOut := p.Defines(service) && !p.Selects(service)
-		return leftOut && !slices.ContainsFunc(deployed, func(s swarm.Service) bool { return deploy.Key(s.Spec) == service && !isStopped(s.Spec) })
+		return leftOut && isAbsent(service, deployed)
 	})
 	return nil
+}
+
+// isAbsent reports whether a service is stopped or not deployed.
+func isAbsent(service string, deployed []swarm.Service) bool {
+	return !slices.ContainsFunc(deployed, func(s swarm.Service) bool { return deploy.Key(s.Spec) == service && !isStopped(s.Spec) })
 }
 
 // deployProject deploys a Compose project or a stack file.

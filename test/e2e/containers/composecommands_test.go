@@ -39,7 +39,7 @@ x-app: &app
 services:
   db:
     <<: *app
-    environment: {NAME: db}
+    environment: {NAME: db, DB: "${DB:-production}"}
     healthcheck: {test: "test -e /tmp/up", interval: 200ms, retries: 100}
     volumes: ["./log:/log", "rows:/rows"]
   migrate:
@@ -114,14 +114,17 @@ func TestComposeRunUsesTheFile(t *testing.T) {
 	p.prints("hello", "run tool")
 	p.happened("db-start migrate")
 	p.expect(0, "", "down")
-	p.expect(0, "", "up --preset production") // a command must not take it from the database
+	p.expect(0, "", "up --preset production")
 	p.happened("db-stop db-start migrate web-start")
 
 	before := p.Service("shop_web").Spec
 	p.write("test.env", "DB=test\n")
 	p.expect(0, "DB=test", "--env-file "+p.path("test.env")+" run web env")
+	p.expect(0, "shop_db differs from the file", "--env-file "+p.path("test.env")+" run web true")
 	p.ExpectSatl(0, "DB=production", "service run shop_web env")
-	p.expect(0, "", "run web ping -c1 tasks.shop_db")
+	if out, code := p.Satl("compose", "-f", p.path("compose.yaml"), "run", "web", "ping", "-c1", "tasks.shop_db"); code != 0 || strings.Contains(out, "WARNING") {
+		t.Errorf("a command of an unchanged project exits with %d:\n%s", code, out)
+	}
 	p.expect(0, "", "-p other run --no-deps web true") // although its port is taken
 	p.expect(125, "name a command", "run db")
 	p.happened("")
@@ -133,7 +136,12 @@ func TestComposeRunUsesTheFile(t *testing.T) {
 	p.expect(0, "DB=test", "cp web:/tmp/copy -")
 	p.prints(p.OnlyContainer("shop_web").ID, "ps -q web")
 
+	p.expect(0, "", "stop db")
+	p.prints("db-stop db-start", "run web cat /log/events")
+	p.happened("db-stop db-start")
+
 	p.write(".env", "CODE=3\n")
+	p.expect(0, "", "rm -f migrate")
 	p.expect(125, "migrate", "run web true")
 	p.expect(0, "", "down -v db")
 	p.happened("migrate web-stop db-stop")

@@ -31,3 +31,21 @@ func PrepareOneOff(ctx context.Context, d Daemon, stack Stack) (swarm.ServiceSpe
 	}
 	return p.spec(p.Services[0]), nil
 }
+
+// WarnOfChanges names the deployed services that a deploy of the stack would restart. It changes nothing, and asks no registry.
+func WarnOfChanges(ctx context.Context, d Daemon, stack Stack) {
+	stack.DryRun, stack.Resolve = true, ResolveNever
+	p, err := NewPlan(ctx, d, stack)
+	if err != nil {
+		d.warn("cannot compare the deployed services with the file: %v", err)
+		return
+	}
+	for _, s := range p.Services {
+		preview, err := p.Preview(ctx, s)
+		if err != nil {
+			d.warn("cannot compare service %s with the file: %v", s.Name, err)
+		} else if preview.Restarts && len(preview.Changes) > 0 {
+			d.warn("service %s differs from the file, and stays as it is: use 'satl compose up %s'", s.Name, s.Key())
+		}
+	}
+}
