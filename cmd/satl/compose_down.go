@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/docker/api/types/swarm"
@@ -49,10 +48,6 @@ func (d *composeDown) run(cmd *cobra.Command, source *compose.Source, names []st
 		return fmt.Errorf("nothing was removed: %w", err)
 	}
 	selected, err := selectNamed(ctx, d.docker, source, names)
-	if err == nil && len(names) > 0 {
-		whole, loadErr := loadQuietly(ctx, source)
-		selected, err = selected.WithClients(ctx, func(key string) bool { return loadErr != nil || whole.Selects(key) })
-	}
 	if err != nil {
 		return err
 	}
@@ -70,8 +65,8 @@ func (d *composeDown) run(cmd *cobra.Command, source *compose.Source, names []st
 	if err != nil || !d.volumes {
 		return cmp.Or(context.Cause(ctx), err)
 	}
-	if len(names) > 0 { // the volumes of their dependencies and clients stay
-		p = p.Only(func(key string) bool { return slices.Contains(names, key) })
+	if len(names) > 0 { // the volumes of their dependencies stay
+		p = p.Only(selected.Has)
 	}
 	gone := d.sort(p, removed)
 	gone.Partial = len(names) > 0

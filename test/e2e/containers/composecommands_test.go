@@ -113,9 +113,11 @@ func TestComposeRunUsesTheFile(t *testing.T) {
 	p.prints("db migrate", "ps -a --services")
 	p.prints("hello", "run tool")
 	p.happened("db-start migrate")
+	p.expect(0, "", "up")
 	p.expect(0, "", "down")
+	p.happened("web-start web-stop db-stop")
 	p.expect(0, "", "up --preset production")
-	p.happened("db-stop db-start migrate web-start")
+	p.happened("db-start migrate web-start")
 
 	before := p.Service("shop_web").Spec
 	p.write("test.env", "DB=test\n")
@@ -144,7 +146,8 @@ func TestComposeRunUsesTheFile(t *testing.T) {
 	p.expect(0, "", "rm -f migrate")
 	p.expect(125, "migrate", "run web true")
 	p.expect(0, "", "down -v db")
-	p.happened("migrate web-stop db-stop")
+	p.happened("migrate db-stop")
+	p.prints("web", "ps --services")
 	p.ExpectSatl(0, "", "volume inspect shop_uploads")
 }
 

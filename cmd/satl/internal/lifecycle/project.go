@@ -54,25 +54,6 @@ func graphOf(stack string, services []swarm.Service) depends.Graph {
 	return depends.NewGraph(stack, labels)
 }
 
-// WithClients adds the active services that depend on the selected ones, directly or not.
-func (p Project) WithClients(ctx context.Context, active func(key string) bool) (Project, error) {
-	all, err := p.allServices(ctx)
-	if err != nil || p.Has == nil {
-		return p, err
-	}
-	keys, clients, had := map[string]string{}, map[string]bool{}, p.Has
-	for _, s := range all {
-		keys[s.Spec.Name] = deploy.Key(s.Spec)
-	}
-	p.Has = func(key string) bool { return had(key) || clients[key] }
-	graph := graphOf(p.Name, all)
-	for _, name := range graph.StartOrder() {
-		needsOne := slices.ContainsFunc(graph[name], func(d depends.Dependency) bool { return p.Has(keys[d.Name]) })
-		clients[keys[name]] = needsOne && active(keys[name])
-	}
-	return p, nil
-}
-
 // InStopOrder calls stop for groups of the selected services, clients before their dependencies. It lists the services
 // again for each group, because a deploy may add some until the first change ends it.
 func (p Project) InStopOrder(ctx context.Context, stop func(group []swarm.Service) error) error {
