@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"satld/internal/depends"
 )
 
 func TestServiceNames(t *testing.T) {
@@ -49,5 +51,14 @@ secrets: {LONG: {file: `+os.DevNull+`}}`, "LONG", long)
 	}
 	if Key(spec) != long || c.versions[name] != 1 {
 		t.Errorf("key %s, version %d", Key(spec), c.versions[name])
+	}
+}
+
+func TestDependenciesGetSubstitutes(t *testing.T) {
+	stack := Stack{Name: "shop", Defines: func(key string) bool { return key == "a.b" || key == "db" }}
+	labels := map[string]string{depends.LabelCompose: depends.AsMigration("a.b:service_healthy:true,db:service_started:false")}
+	stack.renameListed(labels, depends.LabelCompose)
+	if got := labels[depends.LabelCompose]; got != depends.AsMigration("shop_a-b-5bbf04d9:service_healthy:true,db:service_started:false") {
+		t.Error(got)
 	}
 }
