@@ -181,7 +181,7 @@ func (d deployment) composeStack(ctx context.Context, p *compose.Project, images
 	for i, s := range deployed { // the project knows no shortened names
 		deployed[i].Spec.Name = p.Name + "_" + deploy.Key(s.Spec)
 	}
-	if err := checkKeepsOptions(p, deployed); err != nil {
+	if err := cmp.Or(checkKeepsOptions(p, deployed), p.CheckFixedAddresses(deployed)); err != nil {
 		return stack, err
 	}
 	if err := newDeployDaemon(d.docker).CheckExternalVolumes(ctx, p.Stack, deployed); err != nil {
