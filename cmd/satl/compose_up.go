@@ -38,7 +38,7 @@ func newComposeUp(docker command.Cli, project inProject) *cobra.Command {
 	u := &composeUp{docker: docker}
 	cmd := &cobra.Command{Use: "up [OPTIONS] [SERVICE...]", Short: "Create or update the services of the project", RunE: project(u.run)}
 	flags := cmd.Flags()
-	flags.BoolVarP(&u.detach, "detach", "d", false, "Do not wait until all tasks run and are healthy")
+	flags.BoolVarP(&u.detach, "detach", "d", false, "Wait only until each service has started, not until it is healthy")
 	flags.BoolVar(&u.wait, "wait", false, "Wait even with --detach")
 	flags.BoolVar(&u.prune, "remove-orphans", false, "Remove services that the file no longer has")
 	flags.BoolVar(&u.rebuild, "build", false, "Build the images first, even if they exist")

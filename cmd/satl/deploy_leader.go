@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -115,11 +116,20 @@ func (w *deployWatch) follow(status satl.DeployStatus) {
 			s.Outcome = progress.Outcome{Result: it.Result, Text: it.Text, Raw: it.Problem != nil && it.Problem.Cause == it.Text}
 		case it.Written:
 		case status.State == satl.DeployRunning:
-			s.Outcome = progress.Outcome{Result: satl.ResultPending, Text: "waiting for " + strings.Join(it.Awaits, ", ")}
+			s.Outcome = progress.Outcome{Result: satl.ResultPending, Text: w.waitText(it.Awaits)}
 		default:
 			s.Outcome = progress.Outcome{Result: satl.ResultSkipped, Text: status.Reason}
 		}
 	}
+}
+
+// waitText names the dependencies that have not succeeded yet. It is "" if the leader is about to go on.
+func (w *deployWatch) waitText(dependencies []string) string {
+	open := slices.DeleteFunc(slices.Clone(dependencies), func(name string) bool { return w.named(name).Result.Succeeded() })
+	if len(open) == 0 {
+		return ""
+	}
+	return "waiting for " + strings.Join(open, ", ")
 }
 
 // fail records that the deploy has failed, or with --atomic waits until it is undone. It returns the cause with what came of that.

@@ -24,10 +24,11 @@ type Report struct {
 	Returned satl.DeployResult
 }
 
-// Observation is what one service does: see progress.Sight.
+// Observation is what one service does: see progress.Service.
 type Observation struct {
 	satl.DeployVerdict
-	Started, Healthy, Stuck bool
+	Meets map[depends.Condition]bool
+	Stuck bool
 }
 
 // turn says what a dependency allows. Of several, the greatest counts.
@@ -115,7 +116,7 @@ func (d *Deploy) turnOf(it *Item, r Report) (next turn, why string) {
 	for _, w := range it.Waits {
 		next = max(next, w.turn(d.Item(w.Name), r.Services[w.Name]))
 		if next == giveUp {
-			return giveUp, "it comes after " + w.Name + ", which has not succeeded"
+			return giveUp, "it comes after " + w.Name + ", which has not succeeded: deploy again when that is fixed"
 		}
 	}
 	return next, ""
@@ -131,7 +132,7 @@ func (w Wait) turn(dependency *Item, seen Observation) turn {
 		}
 		return giveUp
 	}
-	if w.Enforced || seen.meets(w.Condition) {
+	if w.Enforced || seen.Meets[w.Condition] {
 		return goOn
 	}
 	failed, dispensable := seen.Result == satl.ResultFailed, w.Optional || w.Condition == depends.Started
@@ -142,16 +143,4 @@ func (w Wait) turn(dependency *Item, seen Observation) turn {
 		return giveUp
 	}
 	return wait
-}
-
-func (o Observation) meets(c depends.Condition) bool {
-	switch {
-	case o.Result.Succeeded():
-		return true
-	case o.Result == satl.ResultFailed:
-		return false
-	case c == depends.Started:
-		return o.Started
-	}
-	return c == depends.Healthy && o.Healthy
 }

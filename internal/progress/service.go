@@ -11,6 +11,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/internal/depends"
 	"satld/internal/rolloutstate"
 )
 
@@ -29,6 +30,19 @@ type Service struct {
 
 // Pending reports whether the service has no result yet.
 func (s *Service) Pending() bool { return s.Result == satl.ResultPending }
+
+// Meets reports whether others that wait for a condition of the service may go on.
+func (s *Service) Meets(c depends.Condition) bool {
+	switch {
+	case s.Result.Succeeded():
+		return true
+	case s.Result == satl.ResultFailed:
+		return false
+	case c == depends.Started:
+		return s.Seen.Started()
+	}
+	return c == depends.Healthy && s.Seen.Healthy()
+}
 
 // Judge adds the tasks to Seen, and renews the outcome. list returns all tasks of the service, or those that are up to date.
 func (s *Service) Judge(list func(upToDate bool) ([]swarm.Task, error)) (err error) {

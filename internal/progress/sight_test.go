@@ -142,3 +142,29 @@ func TestOnlyARetriedJobKeepsFailing(t *testing.T) {
 		}
 	}
 }
+
+func TestConditions(t *testing.T) {
+	now := time.Unix(1e6, 0)
+	for name, c := range map[string]struct {
+		states                  []swarm.TaskState
+		update                  swarm.UpdateState
+		started, healthy, stuck bool
+	}{
+		"no node":                {states: []swarm.TaskState{"pending"}, stuck: true},
+		"a long pull":            {states: []swarm.TaskState{"preparing"}},
+		"a slow recovery":        {states: []swarm.TaskState{"starting"}, started: true},
+		"crashes":                {states: []swarm.TaskState{"failed", "starting"}, started: true, stuck: true},
+		"half of an update":      {states: []swarm.TaskState{"running", "starting"}, update: "updating", started: true},
+		"one replica is missing": {states: []swarm.TaskState{"running", "starting"}, started: true, healthy: true},
+	} {
+		s := Sight{Now: now, Waited: time.Hour, Diagnosis: &satl.Diagnosis{State: satl.Down}}
+		s.Service.Spec.Mode.Replicated = &swarm.ReplicatedService{Replicas: new(uint64(2))}
+		s.Service.UpdateStatus = &swarm.UpdateStatus{State: c.update}
+		for _, state := range c.states {
+			s.Tasks = append(s.Tasks, swarm.Task{DesiredState: "running", Status: swarm.TaskStatus{State: state, Timestamp: now.Add(-time.Minute)}})
+		}
+		if s.Started() != c.started || s.Healthy() != c.healthy || s.Stuck() != c.stuck {
+			t.Errorf("%s: started %t, healthy %t, stuck %t", name, s.Started(), s.Healthy(), s.Stuck())
+		}
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
+	"satld/internal/depends"
 	"satld/internal/deploys"
 	"satld/internal/progress"
 	"satld/internal/revision"
@@ -194,5 +195,9 @@ func observationOf(s *progress.Service) deploys.Observation {
 	if s.Raw && verdict.Problem != nil {
 		verdict.Text = verdict.Problem.Cause
 	}
-	return deploys.Observation{DeployVerdict: verdict, Started: s.Seen.Started(), Healthy: s.Seen.Healthy(), Stuck: s.Seen.Stuck()}
+	meets := map[depends.Condition]bool{}
+	for c := range depends.Completed + 1 {
+		meets[c] = s.Meets(c)
+	}
+	return deploys.Observation{DeployVerdict: verdict, Meets: meets, Stuck: s.Seen.Stuck()}
 }

@@ -19,7 +19,9 @@ import (
 )
 
 var (
-	serves  = deploys.Observation{DeployVerdict: satl.DeployVerdict{Result: satl.ResultServing}}
+	started = map[depends.Condition]bool{depends.Started: true}
+	healthy = map[depends.Condition]bool{depends.Started: true, depends.Healthy: true}
+	serves  = deploys.Observation{DeployVerdict: satl.DeployVerdict{Result: satl.ResultServing}, Meets: healthy}
 	crashes = deploys.Observation{DeployVerdict: satl.DeployVerdict{Result: satl.ResultFailed}}
 )
 
@@ -77,15 +79,15 @@ func TestConditionsOfADeploy(t *testing.T) {
 		want   satl.DeployState
 	}{
 		{"service_started", deploys.Observation{}, satl.DeployRunning},
-		{"service_started", deploys.Observation{Started: true}, satl.DeployDone},
+		{"service_started", deploys.Observation{Meets: started}, satl.DeployDone},
 		{"service_started", deploys.Observation{Stuck: true}, satl.DeployDone},
 		{"service_started", crashes, satl.DeployDone},
-		{"service_healthy", deploys.Observation{Started: true, Stuck: true}, satl.DeployRunning},
-		{"service_healthy", deploys.Observation{Healthy: true}, satl.DeployDone},
+		{"service_healthy", deploys.Observation{Meets: started, Stuck: true}, satl.DeployRunning},
+		{"service_healthy", deploys.Observation{Meets: healthy}, satl.DeployDone},
 		{"service_healthy", crashes, satl.DeployFailed},
-		{"service_healthy:false:optional", deploys.Observation{Started: true}, satl.DeployRunning},
+		{"service_healthy:false:optional", deploys.Observation{Meets: started}, satl.DeployRunning},
 		{"service_healthy:false:optional", crashes, satl.DeployDone},
-		{"service_completed_successfully", deploys.Observation{Healthy: true}, satl.DeployRunning},
+		{"service_completed_successfully", deploys.Observation{Meets: healthy}, satl.DeployRunning},
 	} {
 		t.Run(c.on, func(t *testing.T) {
 			s := newShop(t)

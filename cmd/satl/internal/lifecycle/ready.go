@@ -28,7 +28,7 @@ func (p Project) AwaitDependency(ctx context.Context, d depends.Dependency) erro
 		// The start order can hold it for ever, if it waits for a service that is broken.
 		held := s.Seen.Waits() && s.Seen.Waited > heldLimit
 		switch {
-		case s.Result.Succeeded(), d.Condition == depends.Started && s.Seen.Started(), d.Condition == depends.Healthy && s.Seen.Healthy():
+		case s.Meets(d.Condition):
 			return nil
 		case s.Result == satl.ResultFailed:
 			return errors.New(s.Text)
