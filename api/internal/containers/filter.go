@@ -161,7 +161,7 @@ func (q *containerQuery) matches(c executor.Snapshot) bool {
 	if !c.State.Up() && !q.all && q.limit == 0 {
 		return false
 	}
-	if !slices.ContainsFunc(listedNames(c), q.matchesName) {
+	if !slices.ContainsFunc(namesOf(c), q.matchesName) {
 		return false
 	}
 	if q.filters.Contains("id") && !slices.ContainsFunc(q.filters.Get("id"), func(prefix string) bool { return strings.HasPrefix(c.ID, prefix) }) {
@@ -225,4 +225,12 @@ func (q *containerQuery) matchesPort(c executor.Snapshot) bool {
 		}
 	}
 	return false
+}
+
+// namesOf returns the names that a filter finds. Lists have only the first, because scripts read them.
+func namesOf(c executor.Snapshot) []string {
+	if c.ComposeName == "" {
+		return []string{"/" + c.Name}
+	}
+	return []string{"/" + c.Name, "/" + c.ComposeName}
 }

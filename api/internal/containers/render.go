@@ -32,7 +32,7 @@ import (
 func containerSummary(c executor.Snapshot, image string, names func(string) string, now time.Time) *container.Summary {
 	sum := &container.Summary{
 		ID:              c.ID,
-		Names:           listedNames(c),
+		Names:           []string{"/" + c.Name},
 		Image:           image,
 		ImageID:         c.ImageID,
 		Command:         commandLine(c.Args),
@@ -49,14 +49,6 @@ func containerSummary(c executor.Snapshot, image string, names func(string) stri
 		sum.HostConfig.Annotations = c.HostConfig.Annotations
 	}
 	return sum
-}
-
-// listedNames returns a container's names in lists. Clients show the first.
-func listedNames(c executor.Snapshot) []string {
-	if c.ComposeName == "" {
-		return []string{"/" + c.Name}
-	}
-	return []string{"/" + c.Name, "/" + c.ComposeName}
 }
 
 // containerStatus returns the STATUS column of `docker ps`.
