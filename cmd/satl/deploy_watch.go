@@ -102,7 +102,8 @@ func (w *deployWatch) await(ctx context.Context, awaited func(*watched) bool) {
 			out.interrupt(w.docker.Err(), news)
 		}
 		open := slices.ContainsFunc(w.services, func(s *watched) bool { return !s.concluded && awaited(s) })
-		waiting := w.undecided() || open && !w.lost()
+		over := w.lost() || w.status.State == satl.DeploySuperseded
+		waiting := w.undecided() || open && !over
 		late := !w.deadline.IsZero() && time.Now().After(w.deadline) && !w.undecided()
 		switch {
 		case !waiting && all && err == nil:

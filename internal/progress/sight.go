@@ -129,7 +129,8 @@ func (s Sight) judge() Outcome {
 		progress.Text += ", waiting for a published port to open"
 		return progress
 	}
-	if progress.Steady = n == desired && !s.ToEnd && s.serves(); progress.Steady && s.proven(running) {
+	mustEnd := s.ToEnd && desired > 0
+	if progress.Steady = n == desired && !mustEnd && s.serves(); progress.Steady && s.proven(running) {
 		return Outcome{Result: satl.ResultServing, Text: count(n, desired), Steady: true}
 	}
 	return progress

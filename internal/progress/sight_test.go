@@ -105,6 +105,7 @@ func TestOutcomes(t *testing.T) {
 		"failed before this deploy":        {edits{once, have("running", "failed"), func(s *Sight) { s.Waited = time.Second }}, satl.ResultPending},
 		"ended as intended":                {edits{once, have("complete", "complete")}, satl.ResultCompleted},
 		"must end, and still runs":         {edits{once, func(s *Sight) { s.ToEnd = true }}, satl.ResultPending},
+		"must end, and has no replica":     {edits{once, have(), func(s *Sight) { s.ToEnd, s.Service.Spec.Mode.Replicated.Replicas = true, new(uint64) }}, satl.ResultServing},
 		"global":                           {edits{global}, satl.ResultServing},
 		"global, a node to go":             {edits{global, have("running")}, satl.ResultPending},
 		"global, without a paused node":    {edits{global, have("running"), accepted}, satl.ResultServing},

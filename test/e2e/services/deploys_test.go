@@ -177,3 +177,18 @@ func TestStartRevivesACrashedService(t *testing.T) {
 	p.ExpectSatl(0, "", p.compose("start"))
 	p.expectJournal("db1 +db1")
 }
+
+func TestStopEndsADeploy(t *testing.T) {
+	harness.Parallel(t)
+	p := notingProject{harness.NewSite(t, 1).Nodes[0], harness.ControlDir(t)}
+	up := p.up(fmt.Sprintf(gatedMigration, "1", p.data), p.service("web", "1", afterMigration))
+	out, stop := p.Background(filepath.Join(harness.Bin, "satl"), strings.Fields(up)...)
+	defer stop()
+	await := func(text string) {
+		harness.Eventually(t, time.Minute, "satl prints "+text, func() bool { return strings.Contains(out.String(), text) })
+	}
+	await("waiting for shop_migrate")
+	p.ExpectSatl(0, "", p.compose("stop -t 0"))
+	await("the deploy has failed: service shop_migrate was stopped")
+	p.ExpectSatl(2, "not found", "status shop_web")
+}
