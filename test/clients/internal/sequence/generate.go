@@ -171,10 +171,18 @@ func (g *generator) down() {
 }
 
 func (g *generator) run() {
-	g.edit(15)
 	services := g.project.inFile()
-	name := services[g.random.IntN(len(services))].Name
-	g.add(Compose, g.maybe(30, "--env-file=test.env"), "run --rm", g.maybe(30, "--no-deps"), name, "/witness once", g.pick("0", "0", "3"))
+	command := services[g.random.IntN(len(services))].Name + " /witness once " + g.pick("0", "0", "3")
+	if g.chance(50) {
+		g.edit(30)
+		g.add(Compose, g.maybe(50, "--env-file=test.env"), "run --rm --no-deps", command)
+		return
+	}
+	if slices.ContainsFunc(g.steps, Step.Observed) {
+		// Only Docker's run would deploy pending changes of the dependencies, and no later step would be comparable.
+		g.up("")
+	}
+	g.add(Compose, "run --rm", command)
 }
 
 func (g *generator) look() {

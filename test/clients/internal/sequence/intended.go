@@ -29,10 +29,11 @@ var intended = []intention{
 	{"`up` without `-d`", "stays attached, and prints the logs", "waits until the services are healthy, and exits", release, nil},
 	{"a container becomes unhealthy", "leaves it running", "takes it out of traffic, and replaces it", specification, nil},
 	{"a container starts again, after `stop`, `restart` or a crash", "keeps its files", "creates a new one, so only volumes and bind mounts keep their files", specification, newContainer},
-	{"a service without `restart` crashes", "leaves it stopped", "restarts it, unless you write `restart: \"no\"`", release, restartsByDefault},
+	{"a service without `restart` crashes, or a server without it exits", "leaves it stopped", "restarts it, unless you write `restart: \"no\"`", release, restartsByDefault},
 	{"a service has completed, and is unchanged", "runs it again with each `up`, `start`, `restart`, or `run` of a client", "runs it again only with `restart SERVICE` or `up --force-recreate`", release, completesOnce},
 	{"a service without data is updated", "stops the old container first", "starts the new one first, with the [preset](health/preset.md)", noLoss, nil},
-	{"a migration fails during `up`", "has already stopped the services that changed", "keeps the old version of its clients serving", noLoss, survivesMigration},
+	{"`up` runs a migration, or replaces a dependency", "stops the changed clients before the migration, or with `restart: true` before the dependency, and leaves them down after a failure", "keeps their old version serving meanwhile, and after a failure. If it must not see the new schema, `stop` it first", noLoss, survivesMigration},
+	{"`run` needs a running service that has changed in the file", "replaces it", "leaves it as it is, and warns", noLoss, nil},
 	{"`down` without names", "leaves orphans and the services of inactive profiles running", "removes them too, and keeps their named volumes", release, removesWholeStack},
 	{"a tag has moved, and there is no `pull_policy`", "keeps the local image", "asks the registry with each `up`, and gives all nodes that image", severalNodes, nil},
 }
