@@ -35,6 +35,7 @@ var intended = []intention{
 	{"`up` runs a migration, or replaces a dependency", "stops the changed clients before the migration, or with `restart: true` before the dependency, and leaves them down after a failure", "keeps their old version serving meanwhile, and after a failure. If it must not see the new schema, `stop` it first", noLoss, survivesMigration},
 	{"`run` needs a running service that has changed in the file", "replaces it", "leaves it as it is, and warns", noLoss, nil},
 	{"`down` without names", "leaves orphans and the services of inactive profiles running", "removes them too, and keeps their named volumes", release, removesWholeStack},
+	{"`pull` with `pull_policy: missing`", "skips an image that it has, unless the tag is `latest`", "pulls it, for the next `up`", release, nil},
 	{"a tag has moved, and there is no `pull_policy`", "keeps the local image", "asks the registry with each `up`, and gives all nodes that image", severalNodes, nil},
 }
 
