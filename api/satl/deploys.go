@@ -34,7 +34,7 @@ type DeployStatus struct {
 	Services []DeployItem
 	Undo     string   `json:",omitempty"` // the ID of the deploy that undoes this one
 	Reason   string   `json:",omitempty"` // what has superseded it, or why it was not undone
-	Notes    []string `json:",omitempty"` // why a rollback leaves services as they are
+	Notes    []string `json:",omitempty"` // about services that it leaves as they are
 }
 
 // DeployState says whether the leader still works on a deploy.

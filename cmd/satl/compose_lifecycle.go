@@ -20,6 +20,7 @@ import (
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/lifecycle"
+	"satld/internal/depends"
 	"satld/internal/loop"
 	"satld/internal/progress"
 	"satld/internal/stopmark"
@@ -158,7 +159,9 @@ func withoutOneTime(ctx context.Context, docker command.Cli, services []swarm.Se
 				return nil, err
 			}
 			tasks, desired := progress.Sight{Service: s, Tasks: all}.Slots()
-			once = progress.Completed(tasks, &desired)
+			runs := slices.ContainsFunc(tasks, func(t swarm.Task) bool { return lifecycle.StateOf(t) != lifecycle.Exited })
+			endedMigration := depends.IsMigration(s.Spec.Labels) && !runs // it may be of a release that was rolled back
+			once = endedMigration || progress.Completed(tasks, &desired)
 		}
 		if once {
 			printLine(docker.Out(), "Leaving service %s as it is: it runs only once", s.Spec.Name)

@@ -140,7 +140,10 @@ func (d deployment) restart(ctx context.Context, selected []swarm.Service, repli
 
 // withoutRuns leaves out what a restart would run, such as a migration or a backup. These run only if they are named.
 func withoutRuns(ctx context.Context, docker command.Cli, services []swarm.Service) ([]swarm.Service, error) {
-	return withoutOneTime(ctx, docker, slices.DeleteFunc(services, func(s swarm.Service) bool { return s.JobStatus != nil && !isStopped(s.Spec) }))
+	wouldRun := func(s swarm.Service) bool {
+		return depends.IsMigration(s.Spec.Labels) || s.JobStatus != nil && !isStopped(s.Spec)
+	}
+	return withoutOneTime(ctx, docker, slices.DeleteFunc(services, wouldRun))
 }
 
 // withFollowers adds the running services that depend on the named ones with restart: true, directly or not.

@@ -125,7 +125,9 @@ func (w *deployWatch) follow(status satl.DeployStatus) {
 
 // waitText names the dependencies that have not succeeded yet. It is "" if the leader is about to go on.
 func (w *deployWatch) waitText(dependencies []string) string {
-	open := slices.DeleteFunc(slices.Clone(dependencies), func(name string) bool { return w.named(name).Result.Succeeded() })
+	open := slices.DeleteFunc(slices.Clone(dependencies), func(name string) bool {
+		return slices.ContainsFunc(w.services, func(s *watched) bool { return s.Name == name && s.Result.Succeeded() })
+	})
 	if len(open) == 0 {
 		return ""
 	}

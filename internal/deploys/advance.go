@@ -20,6 +20,7 @@ type Request struct {
 type Report struct {
 	Services map[string]Observation // by name
 	Expired  bool                   // the Timeout has passed
+	Ended    []Run                  // of those that items spare
 	// Returned is ResultCompleted when a rollback's services are back and their old tasks have ended, or ResultFailed.
 	Returned satl.DeployResult
 }
@@ -112,6 +113,9 @@ func (d *Deploy) turnOf(it *Item, r Report) (next turn, why string) {
 	}
 	if it.Last && r.Returned != satl.ResultCompleted {
 		return wait, ""
+	}
+	if slices.ContainsFunc(it.Spares, func(run Run) bool { return !slices.Contains(r.Ended, run) }) {
+		next = wait
 	}
 	for _, w := range it.Waits {
 		next = max(next, w.turn(d.Item(w.Name), r.Services[w.Name]))

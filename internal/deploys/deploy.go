@@ -60,6 +60,7 @@ type Item struct {
 	Changes bool `json:",omitempty"` // it gets a new revision
 	OneOff  bool `json:",omitempty"` // another service waits for its end
 	Waits   []Wait
+	Spares  []Run `json:",omitempty"` // its write would take their dependency away, so it waits for their end
 
 	Written time.Time         `json:",omitzero"`
 	Known   Mark              // as the deploy has found it, or written it
@@ -75,6 +76,9 @@ type Wait struct {
 	// Enforced says that the orchestrator keeps this order by itself, once the dependency is written.
 	Enforced bool `json:",omitempty"`
 }
+
+// Run is a task of a migration that an earlier deploy has begun.
+type Run struct{ Service, TaskID string }
 
 // Mark tells whether another command has changed a service. It is zero for one that does not exist.
 type Mark struct {
@@ -166,6 +170,9 @@ func (d *Deploy) Status() satl.DeployStatus {
 		shown := satl.DeployItem{Name: it.Name, ID: it.Known.ID, Remove: it.Remove, Written: !it.Written.IsZero(), DeployVerdict: it.DeployVerdict}
 		for _, w := range it.Waits {
 			shown.Awaits = append(shown.Awaits, w.Name)
+		}
+		for _, run := range it.Spares {
+			shown.Awaits = append(shown.Awaits, run.Service)
 		}
 		shown.Awaits = slices.Compact(slices.Sorted(slices.Values(shown.Awaits)))
 		out.Services = append(out.Services, shown)

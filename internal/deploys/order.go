@@ -43,12 +43,18 @@ func (d *Deploy) addWaits(it *Item, g depends.Graph, enforced func(it, other *It
 				}
 				other.OneOff = other.OneOff || on.Condition == depends.Completed
 				known := name == it.Name && on.Condition == depends.Healthy && !on.Optional // to the orchestrator
-				on.Optional = on.Optional || d.Kind == Rollback                             // nothing that is broken may hold it back
-				it.addWait(Wait{on, known && enforced(it, other)})
+				on.Optional = on.Optional || d.doesWithout(on)
+				it.addWait(Wait{Dependency: on, Enforced: known && enforced(it, other)})
 			}
 		}
 		via = slices.Compact(slices.Sorted(slices.Values(next)))
 	}
+}
+
+// doesWithout reports whether the deploy goes on if a dependency is broken. Nothing may hold back a rollback, and a
+// version that has served needs no migration.
+func (d *Deploy) doesWithout(on depends.Dependency) bool {
+	return d.Kind == Rollback || d.Kind == Restart && on.Condition == depends.Completed
 }
 
 func (it *Item) addWait(w Wait) {
@@ -85,6 +91,7 @@ func (d *Deploy) groups(takes func(it, other *Item) bool) (groups [][]*Item) {
 func (d *Deploy) join(group []*Item) error {
 	var shared Item
 	for _, it := range group {
+		shared.Spares = append(shared.Spares, it.Spares...)
 		for _, w := range it.Waits {
 			chain := d.withDependencies(nil, d.Item(w.Name))
 			i := slices.IndexFunc(chain, func(other *Item) bool { return slices.Contains(group, other) })
@@ -98,7 +105,7 @@ func (d *Deploy) join(group []*Item) error {
 		}
 	}
 	for _, it := range group {
-		it.Waits = shared.Waits
+		it.Waits, it.Spares = shared.Waits, shared.Spares
 	}
 	return nil
 }

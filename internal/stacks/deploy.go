@@ -41,14 +41,21 @@ func (s *Stack) Plan(d *deploys.Deploy) (superseded []*deploys.Deploy, _ error) 
 			}
 			continue
 		}
+		if err := noteDropped(d, old); err != nil {
+			return nil, err
+		}
 		inherit(d, old)
-		old.End(satl.DeploySuperseded, "another deploy or a rollback has replaced this one")
+		old.End(satl.DeploySuperseded, "another deploy, a restart or a rollback has replaced this one")
 		if d.Undoes && old.Release == d.Base {
 			old.Undo, old.Reason = d.ID, "another deploy of the same release has failed"
 		}
 		superseded = append(superseded, old)
 	}
-	return superseded, d.Order(depends.NewGraph(s.Name, labels), s.enforced, s.takes)
+	graph := depends.NewGraph(s.Name, labels)
+	if d.Kind != deploys.Rollback {
+		s.spareMigrations(d, graph)
+	}
+	return superseded, d.Order(graph, s.enforced, s.takes)
 }
 
 // has reports whether a service already is as an item wants it.
@@ -88,42 +95,6 @@ func (s *Stack) before(it *deploys.Item) deploys.Before {
 	return deploys.Before{Spec: deploys.Spec{ServiceSpec: cmp.Or(svc.history.Stable(), svc.history.Current()).Spec}}
 }
 
-// supersedes reports whether two deploys want different things. If they do not, both go on.
-func supersedes(d, old *deploys.Deploy) bool {
-	if d.Kind == deploys.Rollback && !d.Undoes {
-		return true // it concerns the whole stack
-	}
-	return slices.ContainsFunc(d.Items, func(it *deploys.Item) bool {
-		other := old.Item(it.Name)
-		if other == nil {
-			return false
-		}
-		if it.Remove || other.Remove {
-			return it.Remove != other.Remove
-		}
-		return !revision.Same(it.Spec.ServiceSpec, other.Spec.ServiceSpec)
-	})
-}
-
-// repeats reports whether a deploy has all services of one that it does not supersede.
-func repeats(d, old *deploys.Deploy) bool {
-	return !slices.ContainsFunc(old.Items, func(it *deploys.Item) bool { return !it.Remove && d.Item(it.Name) == nil })
-}
-
-// inherit makes an atomic deploy undo what an unfinished one would have undone, as far as that concerns its services.
-func inherit(d, old *deploys.Deploy) {
-	if !d.Atomic || !old.Atomic {
-		return
-	}
-	for _, it := range d.Items {
-		if other := old.Item(it.Name); other != nil && other.Applied() && !it.Before.Left {
-			it.Before = other.Before
-			it.Before.Left = true
-			d.Base = min(d.Base, old.Base)
-		}
-	}
-}
-
 // enforced reports whether the start order of the orchestrator is enough for a service that needs another one to be healthy.
 func (s *Stack) enforced(it, dependency *deploys.Item) bool {
 	other, exists := s.live[dependency.Name]
@@ -152,29 +123,6 @@ func (s *Stack) takes(it, other *deploys.Item) bool {
 		taken = slices.DeleteFunc(taken, traits.OfService(other.Spec.ServiceSpec).Writes)
 	}
 	return len(taken) > 0
-}
-
-// Overtaken returns what another command has done to a service of a running deploy, or "". The deploy must then end:
-// its next write, or undoing it, would overrule that command.
-func (s *Stack) Overtaken(d *deploys.Deploy) string {
-	for _, it := range d.Items {
-		now := s.Mark(it.Name)
-		switch {
-		case now.Stopped && !it.Known.Stopped && !it.Remove && !stopped(it.Spec.ServiceSpec):
-			return "service " + it.Name + " was stopped"
-		case s.has(it): // perhaps by a deploy of the same file
-		case now.ID == "" && it.Known.ID != "":
-			return "service " + it.Name + " was removed"
-		case now.ID != it.Known.ID, s.updatedSince(it.Name, it.Known.Revision):
-			return "another update of service " + it.Name + " has replaced this one"
-		}
-	}
-	return ""
-}
-
-// updatedSince reports whether a service has a later revision that is no rollback.
-func (s *Stack) updatedSince(name string, number uint64) bool {
-	return slices.ContainsFunc(s.live[name].history, func(r revision.Revision) bool { return r.Number > number && r.Returns == 0 })
 }
 
 // StepOf returns the step that writes some items of a deploy, and its specs.

@@ -163,3 +163,5 @@ func isJob(spec *api.ServiceSpec) bool {
 func active(t *api.Task) bool {
 	return t.Status.State <= api.TaskStateRunning && t.DesiredState <= api.TaskStateCompleted
 }
+
+func running(t *api.Task) bool { return active(t) && t.Status.State >= api.TaskStateStarting }

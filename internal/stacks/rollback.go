@@ -138,9 +138,7 @@ func (s *Stack) chooseTarget(number uint64) (*Release, error) {
 func (s *Stack) planRemoval(p *Rollback, name string) {
 	svc := s.live[name]
 	ends := isJob(&svc.Spec) || depends.IsMigration(svc.Spec.Annotations.Labels) || s.Current().Services[name].OneOff
-	runs := slices.ContainsFunc(storepeek.TasksOf(s.tx, svc.ID), func(t *api.Task) bool {
-		return active(t) && t.Status.State >= api.TaskStateStarting
-	})
+	runs := slices.ContainsFunc(storepeek.TasksOf(s.tx, svc.ID), running)
 	switch {
 	case ends && runs:
 		p.Abandons = append(p.Abandons, name)

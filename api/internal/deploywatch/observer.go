@@ -48,6 +48,7 @@ func newObserver(w *Watcher, d *deploys.Deploy) *observer {
 type view struct {
 	*deploys.Deploy
 	overtaken bool
+	ended     []deploys.Run
 	returned  satl.DeployResult
 	services  map[string]*api.Service // the written ones, by name
 }
@@ -64,7 +65,7 @@ func (o *observer) look(ctx context.Context) (now satl.DeployStatus, acted bool,
 	case !v.Running():
 		return v.Status(), false, nil
 	}
-	report := deploys.Report{Returned: v.returned, Expired: o.expired(v.Deploy)}
+	report := deploys.Report{Returned: v.returned, Ended: v.ended, Expired: o.expired(v.Deploy)}
 	if !v.overtaken {
 		if report.Services, err = o.observe(ctx, v); err != nil {
 			return now, false, err
@@ -83,7 +84,7 @@ func (o *observer) read(tx store.ReadTx) (view, error) {
 		return view{Deploy: d}, err
 	}
 	stack := stacks.Read(tx, orchestrator.Revisions, o.stack, time.Now())
-	v := view{Deploy: d, overtaken: stack.Overtaken(d) != "", services: map[string]*api.Service{}}
+	v := view{Deploy: d, overtaken: stack.Overtaken(d) != "", ended: stack.Ended(d), services: map[string]*api.Service{}}
 	for _, it := range d.Items {
 		if svc := storepeek.ServiceNamed(tx, it.Name); svc != nil && it.Watched() {
 			v.services[it.Name] = svc.Copy()

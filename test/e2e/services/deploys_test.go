@@ -192,3 +192,33 @@ func TestStopEndsADeploy(t *testing.T) {
 	await("the deploy has failed: service shop_migrate was stopped")
 	p.ExpectSatl(2, "not found", "status shop_web")
 }
+
+func TestCommandsBesideAMigration(t *testing.T) {
+	harness.Parallel(t)
+	p := notingProject{harness.NewSite(t, 1).Nodes[0], harness.ControlDir(t)}
+	migration := func(version string) string {
+		return fmt.Sprintf(gatedMigration, version, p.data) + "\n    depends_on: {" + afterDB + "}"
+	}
+	up := func(db, version string) string {
+		return p.up(p.service("db", db, ""), migration(version), p.service("web", version, afterMigration))
+	}
+	harness.Touch(t, p.data, "1")
+	p.ExpectSatl(0, "", up("1", "1"))
+	p.expectJournal("db1 +db1 migrate1 web1 +web1")
+
+	p.interrupt(up("1", "2"), "waiting for shop_migrate")
+	harness.Eventually(t, time.Minute, "the migration runs", func() bool { return len(p.Running("shop_migrate")) == 1 })
+	p.ExpectSatl(1, "a running deploy is going to update service shop_web", p.compose("restart web"))
+	p.interrupt(up("3", "3"), "shop_db: waiting for shop_migrate")
+	harness.Touch(t, p.data, "2")
+	harness.Touch(t, p.data, "3")
+	p.ExpectSatl(0, "", up("3", "3"))
+	p.expectJournal("migrate2 db3 +db3 migrate3 web3 +web3")
+
+	// The migration of a release that was undone keeps nothing from starting.
+	failing := strings.Replace(migration("3"), "/data/runs", "/data/runs; exit 3", 1)
+	p.ExpectSatl(1, "the stack was rolled back", p.up(p.service("db", "3", ""), failing, p.service("web", "4", afterMigration))+" --atomic")
+	p.ExpectSatl(0, "", p.compose("stop"))
+	p.ExpectSatl(0, "", p.compose("start"))
+	p.expectJournal("migrate3 db3 +db3 web3 +web3")
+}

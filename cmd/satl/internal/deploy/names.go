@@ -13,6 +13,7 @@ import (
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/swarm"
 
+	"satld/internal/composename"
 	"satld/internal/depends"
 )
 
@@ -20,14 +21,12 @@ const (
 	longestName     = 63 // of a service or network, which is a DNS label
 	longestFileName = 64 // of a secret or config
 
-	// labelKey has the Key of a service whose name does not end with it.
-	labelKey      = "satl.stack.service"
 	labelRequires = "satl.health.requires"
 )
 
 // Key returns the name that a service has in its stack's file.
 func Key(spec swarm.ServiceSpec) string {
-	return cmp.Or(spec.Labels[labelKey], strings.TrimPrefix(spec.Name, spec.Labels[convert.LabelNamespace]+"_"))
+	return cmp.Or(spec.Labels[composename.LabelKey], strings.TrimPrefix(spec.Name, spec.Labels[convert.LabelNamespace]+"_"))
 }
 
 // Key returns the name that the service has in its stack's file.
@@ -95,7 +94,7 @@ func (s Stack) withValidNames() Stack {
 // their full names, so labels that refer to them get their substitutes.
 func (s Stack) renameService(spec *swarm.ServiceSpec, key string) {
 	if name := serviceName(s.Name, key); name != spec.Name {
-		spec.Name, spec.Labels[labelKey] = name, key
+		spec.Name, spec.Labels[composename.LabelKey] = name, key
 	}
 	s.renameListed(spec.Labels, depends.LabelAfter)
 	s.renameListed(spec.Labels, depends.LabelCompose)

@@ -15,9 +15,6 @@ import (
 	"satld/internal/escape"
 )
 
-// labelAfter is the service label for the start order.
-const labelAfter = "satl.start.after"
-
 // Service is a service of the stack.
 type Service struct {
 	Name   string

@@ -67,6 +67,9 @@ func (p *Plan) Submit(ctx context.Context, timeout time.Duration) (satl.DeploySt
 	if err := p.daemon.Call(ctx, http.MethodPost, stackPath(p.name, "/deploys"), &in, &out); err != nil {
 		return satl.DeployStatus{}, err
 	}
+	for _, note := range out.Notes {
+		p.daemon.warn("%s", note)
+	}
 	if !p.restarts { // else it has no release, and an earlier deploy has shown the warnings
 		p.last.Deploy = out.ID
 		p.daemon.printWarnings(out.Warnings)
