@@ -39,7 +39,7 @@ func extendImport(root *cobra.Command, docker command.Cli) {
 	c.Long = `Copy services from a Docker Swarm or SatL manager to satld, with the configs, secrets, networks, volumes and
 images that they need. Without names, copy all services, configs, secrets and networks.
 
-Of a Docker Compose project, copy the named volumes, for 'satl compose up'. That source need not be a swarm.
+Of a Compose project, copy the named volumes, for 'satl compose up'. That source need not be a swarm.
 
 Nothing that satld already has is changed, so an import can be repeated and continues where it was interrupted.
 The exit code is 1 if something could not be imported.

@@ -1781,7 +1781,7 @@ components:
           type: string
         Notes:
           type: array
-          description: why a rollback leaves services as they are
+          description: about services that it leaves as they are
           items: {type: string}
         Reason:
           type: string
@@ -1821,7 +1821,7 @@ components:
           type: string
         Notes:
           type: array
-          description: why a rollback leaves services as they are
+          description: about services that it leaves as they are
           items: {type: string}
         Reason:
           type: string

@@ -139,7 +139,7 @@ func build(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if selected("TestCompose") || *recordSteps || slices.Contains(engineNames(), "dockerd") {
+	if selected("TestCompose") || selected("TestComposeMove") || *recordSteps || slices.Contains(engineNames(), "dockerd") {
 		findCompose(ctx, programs)
 	}
 	return nil

@@ -37,7 +37,7 @@ func TestDocsListTheLimits(t *testing.T) {
 		size(limits.Tasks(), "all tasks that exist; see [below](#a-store-beyond-the-limits)"),
 		size(limits.Reports, "the [reports](api.md#versions) of all services; the oldest are deleted"),
 		{"revisions", fmt.Sprint(limits.ServiceRevisions), "the [revisions](revisions.md) of one service; the oldest are deleted, except for the stable one and those of kept releases"},
-		{"releases", fmt.Sprint(limits.StackReleases), "the [releases](releases.md) of one stack; the oldest are deleted, except for the one that a rollback returns to"},
+		{"releases", fmt.Sprint(limits.StackReleases), "the [releases](releases.md) of one stack; the oldest are deleted, except for the one that a rollback returns to. As many deploys of a stack can run at once; one more ends the oldest"},
 		size(limits.Revisions, "those of all services, not counting the current and the stable one of each; the oldest are deleted"),
 		{"log readers", fmt.Sprint(limits.LogReaders), "open logs of containers on one node; the status is 503. A service or task counts as 4, plus its containers there"},
 		size(limits.LogBacklog, "the output of other nodes that the leader holds for one reader; the nodes wait, their containers do not"),
