@@ -40,6 +40,9 @@ func TestUpgrade(t *testing.T) {
 			if slices.Contains([]string{"9a80fcb", "3095a71", "c985597"}, filepath.Base(release)) { // later ones know addresses
 				t.Run("addresses", func(t *testing.T) { testAddressesWithRelease(t, release) })
 			}
+			if !slices.Contains([]string{"9a80fcb", "3095a71", "c985597"}, filepath.Base(release)) { // these have no migrations
+				t.Run("project", func(t *testing.T) { testUpgradeOfAProject(t, release) })
+			}
 			t.Run("path", func(t *testing.T) { testDataPathWithRelease(t, release) })
 			t.Run("node", func(t *testing.T) { testUpgrade(t, release) })
 			t.Run("cluster", func(t *testing.T) { testUpgrade(t, release, "manager", "manager", "worker") })
