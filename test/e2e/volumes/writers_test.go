@@ -33,7 +33,7 @@ services:
 	s.expect("db", log, "[][][")
 
 	// A stopped orphan writes nothing, and may not start beside its successor later.
-	s.run("stop", "")
+	s.run("stop db", "")
 	s.write(strings.Replace(fmt.Sprintf(project, "postgres"), "8080", "8081", 1))
 	s.run("up", "")
 	s.write(fmt.Sprintf(project, "db"))
