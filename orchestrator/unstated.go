@@ -9,7 +9,7 @@ import (
 	"satld/internal/restart"
 )
 
-// This file has the rules for a Compose service without the key restart. See restart.UnstatedWindow.
+// This file has the rules for a Compose service without the key restart. See unstated.Window.
 
 // restartsAfterEnd reports whether a policy replaces a task that has ended. It does not look at the budget.
 func restartsAfterEnd(p restart.Policy, t *api.Task) bool {

@@ -10,23 +10,23 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/condition"
-	"satld/internal/restart"
+	"satld/internal/restart/unstated"
 )
 
-func unstated(spec *api.ServiceSpec) {
-	spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnFailure, Window: gogotypes.DurationProto(restart.UnstatedWindow)}
+func withoutRestartKey(spec *api.ServiceSpec) {
+	spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnFailure, Window: gogotypes.DurationProto(unstated.Window)}
 }
 
 func TestServiceWithoutRestartCompletes(t *testing.T) {
 	simulate(t, 1, func(s *sim) {
 		s.setScript(func(*api.Task) script { return script{lives: time.Second, complete: true} })
-		s.create(simSpec(1, unstated))
+		s.create(simSpec(1, withoutRestartKey))
 		s.expectResults("v1 complete")
 		s.change(func(spec *api.ServiceSpec) { spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnNone} })
 		s.expectResults("v1 complete")
 		s.image("v2")
 		s.expectResults("v1 complete, v2 complete")
-		s.change(unstated)
+		s.change(withoutRestartKey)
 		s.expectResults("v1 complete, v2 complete")
 		s.change(func(spec *api.ServiceSpec) { spec.Task.Restart = nil })
 		s.await(time.Minute, "restart: always applies", func() bool { return len(s.tasks()) > 3 })
@@ -53,7 +53,7 @@ func TestServerWithoutRestartKeepsServing(t *testing.T) {
 					lives := map[string]time.Duration{"v1": time.Hour, "v2": time.Second}
 					return script{start: time.Second, lives: lives[imageOf(x)], complete: true}
 				})
-				s.create(simSpec(1, unstated))
+				s.create(simSpec(1, withoutRestartKey))
 				s.awaitServing("v1", 1)
 				first := s.serving()[0]
 				end(s, first)
@@ -65,7 +65,7 @@ func TestServerWithoutRestartKeepsServing(t *testing.T) {
 
 func TestEarlierClientKeepsServerWithoutRestart(t *testing.T) {
 	simulate(t, 1, func(s *sim) {
-		s.create(simSpec(1, unstated))
+		s.create(simSpec(1, withoutRestartKey))
 		s.awaitServing("v1", 1)
 		s.change(func(spec *api.ServiceSpec) { spec.Task.Restart = nil })
 		s.expectResults("v1 running")

@@ -6,7 +6,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/restart"
+	"satld/internal/restart/unstated"
 )
 
 // allowEnd lets a service complete if the file neither asks for restarts nor describes a server.
@@ -18,7 +18,7 @@ func (p *Project) allowEnd(s types.ServiceConfig, spec *swarm.ServiceSpec) {
 	if stated || isJob(s) || isServer(s) {
 		return
 	}
-	spec.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionOnFailure, Window: new(restart.UnstatedWindow)}
+	spec.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionOnFailure, Window: new(unstated.Window)}
 }
 
 // isServer reports whether the file gives a service a port or a probe.

@@ -11,15 +11,15 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/restart"
+	"satld/internal/restart/unstated"
 )
 
 // keepRestarts leaves a deployed service that is always restarted as it is, if its file has no key restart. So an
 // unchanged file replaces no task of an earlier release, except in a service that only fails because it cannot complete.
 func (d Daemon) keepRestarts(ctx context.Context, s *Service) error {
 	policy := s.declared.TaskTemplate.RestartPolicy
-	unstated := policy != nil && policy.Window != nil && *policy.Window == restart.UnstatedWindow
-	if !unstated || s.Before == nil || s.Before.Spec.TaskTemplate.RestartPolicy != nil {
+	marked := policy != nil && policy.Window != nil && *policy.Window == unstated.Window
+	if !marked || s.Before == nil || s.Before.Spec.TaskTemplate.RestartPolicy != nil {
 		return nil
 	}
 	loops, err := d.keepsCompleting(ctx, s)
@@ -41,7 +41,7 @@ func (d Daemon) keepsCompleting(ctx context.Context, s *Service) (bool, error) {
 		return false, err
 	}
 	brief := slices.DeleteFunc(tasks, func(t swarm.Task) bool {
-		return t.Status.State != swarm.TaskStateComplete || t.Status.Timestamp.Sub(t.CreatedAt) > restart.UnstatedWindow
+		return t.Status.State != swarm.TaskStateComplete || t.Status.Timestamp.Sub(t.CreatedAt) > unstated.Window
 	})
 	if len(brief) < 2 {
 		return false, nil
