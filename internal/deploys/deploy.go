@@ -80,7 +80,7 @@ type Wait struct {
 // Run is a task of a migration that an earlier deploy has begun.
 type Run struct{ Service, TaskID string }
 
-// Mark tells whether another command has changed a service. It is zero for one that does not exist.
+// Mark is the state of a service by which a deploy detects other commands. It is zero if the service does not exist.
 type Mark struct {
 	ID       string
 	Revision uint64
