@@ -8,7 +8,7 @@
 // testutil.Core run in make test, and the others in make test-long.
 //
 // Every test starts its own daemon in a scratch directory and fails if a
-// process, mount, interface, namespace or nft table is left behind. All daemons
-// run in a separate network and mount namespace. The tests need root, runc, nft
-// and docker; without them they are skipped with the reason.
+// process, mount, interface or rule of the packet filter is left behind. On Linux, all daemons
+// run in a separate network and mount namespace. The tests need root, docker, and runc and nft or
+// ocijail and pf; without them they are skipped with the reason.
 package e2e

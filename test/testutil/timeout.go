@@ -3,6 +3,9 @@
 package testutil
 
 import (
+	"cmp"
+	"fmt"
+	"log"
 	"os"
 	"runtime"
 	"strconv"
@@ -14,13 +17,36 @@ import (
 // before the timeout of its package.
 const maxFactor = 8
 
-// Scaled returns d, extended on a busy machine: it is multiplied by the number
+// slowdownEnv names the environment variable that says how many times slower than usual the machine is.
+const slowdownEnv = "SATL_TEST_SLOWDOWN"
+
+var slowdown = func() float64 {
+	n, err := parseSlowdown(os.Getenv(slowdownEnv))
+	if err != nil {
+		log.Fatal(err)
+	}
+	return n
+}()
+
+func parseSlowdown(text string) (float64, error) {
+	n, err := strconv.ParseFloat(cmp.Or(text, "1"), 64)
+	if inRange := n >= 1 && n <= 100; err != nil || !inRange {
+		return 0, fmt.Errorf("%s must be a number from 1 to 100, not %q", slowdownEnv, text)
+	}
+	return n, nil
+}
+
+// Stretched returns d multiplied by SATL_TEST_SLOWDOWN, for a deadline that does not depend on the load.
+func Stretched(d time.Duration) time.Duration { return time.Duration(float64(d) * slowdown) }
+
+// Scaled returns Stretched(d), extended on a busy Linux machine: it is multiplied by the number
 // of runnable tasks per processor, now or on average over the last minute,
 // whichever is greater.
 //
 // Deadlines in tests only tell a hang from a slow answer. They do not measure
 // anything.
 func Scaled(d time.Duration) time.Duration {
+	d = Stretched(d)
 	data, err := os.ReadFile("/proc/loadavg")
 	if err != nil { // not Linux
 		return d

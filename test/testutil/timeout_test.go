@@ -23,7 +23,20 @@ func TestFactor(t *testing.T) {
 }
 
 func TestExpired(t *testing.T) {
-	if now := time.Now(); Expired(now, time.Minute) || !Expired(now.Add(-maxFactor*time.Second-time.Second), time.Second) {
+	if now := time.Now(); Expired(now, time.Minute) || !Expired(now.Add(-Stretched(maxFactor*time.Second)-time.Second), time.Second) {
 		t.Error("a wait of a minute expired at once, or one of a second never did")
+	}
+}
+
+func TestSlowdown(t *testing.T) {
+	for text, want := range map[string]float64{"": 1, "2.5": 2.5, "0.5": 0, "101": 0, "NaN": 0, "slow": 0} {
+		if got, err := parseSlowdown(text); got != want || (err != nil) != (want == 0) {
+			t.Errorf("%q: %v, %v, want %v", text, got, err, want)
+		}
+	}
+	defer func(was float64) { slowdown = was }(slowdown)
+	slowdown = 100
+	if Expired(time.Now().Add(-time.Minute), time.Second) {
+		t.Error("a wait of a second is not stretched")
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/test/e2e/internal/harness"
+	"satld/test/testutil"
 )
 
 // TestAPICases covers the field cases about the API:
@@ -239,7 +240,7 @@ func waitForUnplaceable(t *testing.T, d *harness.Daemon) {
 	_ = cmd.Process.Signal(syscall.SIGINT)
 	select {
 	case <-ended:
-	case <-time.After(10 * time.Second):
+	case <-time.After(testutil.Stretched(10 * time.Second)):
 		t.Fatal("the CLI still runs 10s after SIGINT")
 	}
 	if ps := d.Docker("service", "ps", "--no-trunc", "nowhere"); !strings.Contains(ps, "no suitable node") {

@@ -33,11 +33,15 @@ func TestMountedSocketSurvivesRestarts(t *testing.T) {
 	d.Docker("service", "create", "-q", "-d", "--name", "task", "--user", "1000:4242", "--mount", "type=bind,src="+link+",dst="+target, "app:1", "/app", "-addr", ":8080")
 	task := d.AwaitTask(30*time.Second, "task", "running", func(t harness.Task) bool { return !harness.NotRunning(t) }).Status.ContainerStatus.ContainerID
 	ping := []string{"/app", "-socket", target, "-probe", "http://satl/_ping"}
+	remounts := harness.OnLinux(t, "each daemon mounts its socket into the containers again")
 	check := func(when string) {
 		t.Helper()
 		for _, name := range []string{"plain", "hardened", task} {
 			if out, stderr, err := d.Try(append([]string{"exec", name}, ping...)...); err != nil {
 				t.Errorf("%s, %s does not reach the API: %v: %s%s", when, name, err, out, stderr)
+			}
+			if !remounts {
+				continue
 			}
 			if n := strings.Count(d.Docker("exec", name, "cat", "/proc/self/mountinfo"), target); n != 1 {
 				t.Errorf("%s, %s has %d mounts of the socket", when, name, n)
@@ -63,9 +67,11 @@ func TestMountedSocketSurvivesRestarts(t *testing.T) {
 	if _, err := d.Get("/_ping"); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("a client of a killed daemon gets %v", err)
 	}
-	// This is what a daemon leaves if it is killed while it replaces the mount.
-	if out, err := exec.Command("nsenter", "--mount", "--target", strconv.Itoa(hardened.State.Pid), "/bin/umount", target).CombinedOutput(); err != nil {
-		t.Fatalf("unmount the socket: %v: %s", err, out)
+	if remounts {
+		// This is what a daemon leaves if it is killed while it replaces the mount.
+		if out, err := exec.Command("nsenter", "--mount", "--target", strconv.Itoa(hardened.State.Pid), "/bin/umount", target).CombinedOutput(); err != nil {
+			t.Fatalf("unmount the socket: %v: %s", err, out)
+		}
 	}
 	d.Start()
 	check("after kill -9")

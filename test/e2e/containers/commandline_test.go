@@ -25,7 +25,7 @@ var dockerAndSatLMetrics = []string{
 	"satl_raft_last_applied_index ", `satl_tasks{state="running"} 1`, "satl_services 1", "satl_dispatcher_sessions 1",
 	`satl_reconcile_pass_seconds_count{sweep="network"} `, `satl_reconcile_passes_total{outcome="ok",sweep="network"} `,
 	"satl_node_certificate_not_after_timestamp_seconds ", "satl_container_memory_usage_bytes{", "satl_container_cpu_time_seconds{",
-	`satl_external_command_failures_total{tool="nft"} `,
+	`satl_external_command_failures_total{tool="` + harness.BySystem("nft", "pfctl") + `"} `,
 }
 
 // Metrics and the read-only dashboard are served if they are configured.

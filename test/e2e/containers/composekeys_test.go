@@ -35,6 +35,7 @@ networks: {back: {driver: bridge}}
 `
 
 func TestComposeKeys(t *testing.T) {
+	harness.LinuxOnly(t, "jails have no shm_size, no-new-privileges or renamed devices")
 	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	s.Join(1, "worker")

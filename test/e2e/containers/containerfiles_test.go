@@ -108,6 +108,7 @@ func copyToVolume(t *testing.T, d *harness.Daemon, dir string) {
 
 // The main process may have changed its root directory.
 func copyFromChroot(t *testing.T, d *harness.Daemon, _ string) {
+	harness.LinuxOnly(t, "needs a static busybox and /proc")
 	d.Docker("run", "-d", "--name", "jailed", "app:1", "sh", "-c", "mkdir -p /var/jail/bin; cp /bin/busybox /var/jail/bin/; exec chroot /var/jail /bin/busybox sleep 600")
 	defer d.Docker("rm", "-f", "jailed")
 	harness.Eventually(t, 20*time.Second, "the process has changed its root", func() bool {

@@ -54,14 +54,19 @@ func TestContainerNetworks(t *testing.T) {
 
 	// One that loses its first network continues in the other.
 	d.Docker("network", "disconnect", "bridge", "cn-client")
-	if routes := inside("cn-client", "ip", "route"); !strings.Contains(routes, "default via "+strings.TrimSuffix(subnet, "0/24")+"1 ") {
-		t.Errorf("no default route in the remaining network:\n%s", routes)
+	if harness.OnLinux(t, "reads the routes with ip(8)") {
+		if routes := inside("cn-client", "ip", "route"); !strings.Contains(routes, "default via "+strings.TrimSuffix(subnet, "0/24")+"1 ") {
+			t.Errorf("no default route in the remaining network:\n%s", routes)
+		}
 	}
 	if out, _, _ := d.Try("exec", "cn-client", "nslookup", "site"); !strings.Contains(out, fixed) {
 		t.Errorf("no name server in the remaining network:\n%s", out)
 	}
 	d.Refused("is not connected to network bridge", "network", "disconnect", "bridge", "cn-client")
 
+	if !harness.OnLinux(t, "jails cannot share the network of a container") {
+		return
+	}
 	// Another container can share the network, and keeps it when its owner is restarted.
 	d.Docker("run", "-d", "--name", "cn-shares", "--network", "container:cn-client", "app:1", "sleep", "1000")
 	inside("cn-shares", "ping", "-c", "1", "-W", "5", fixed)

@@ -42,7 +42,7 @@ func reachableFiles(d *harness.Daemon) string {
 	if err != nil || paths.Len() == 0 {
 		d.T.Fatalf("no files below %s: %v", d.State, err)
 	}
-	return runAsNobody(d.T, paths.Bytes(), "busybox", "xargs", "-0", "-n", "500", "busybox", "ls", "-d")
+	return runAsNobody(d.T, paths.Bytes(), "xargs", "-0", "-n", "500", "ls", "-d")
 }
 
 // An unprivileged user of the host reaches no file in the state directory, and

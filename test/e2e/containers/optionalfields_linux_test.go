@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: its images consist of a static busybox.
+
 package containers
 
 import (

@@ -63,6 +63,9 @@ func TestLimitsOfService(t *testing.T) {
 			t.Errorf("%s: tasks %q, want %q", c.flags, after, before)
 		}
 	}
+	if !harness.OnLinux(t, "reads the cgroup, and fills /dev/shm") {
+		return
+	}
 	id := d.Docker("ps", "-q")
 	for _, c := range []struct{ limit, want string }{{"50", "50"}, {"0", "max"}} {
 		d.Docker("service", "update", "-d", "--limit-pids", c.limit, "web")

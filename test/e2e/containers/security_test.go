@@ -22,6 +22,7 @@ const mountAttempt = "unshare -U -r -m sh -c 'mount -t tmpfs none /dev && echo m
 // Containers are confined like Docker's, both with `run` and in services (cases clients-4 and
 // clients-5).
 func TestContainerConfinement(t *testing.T) {
+	harness.LinuxOnly(t, "checks seccomp and user namespaces")
 	harness.Parallel(t)
 	d := harness.Loaded(t)
 	run := func(args ...string) string {

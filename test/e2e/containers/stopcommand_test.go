@@ -13,7 +13,7 @@ import (
 // testStopCommand checks that a stop command runs before the signal, as the container's user and with its
 // environment, and that it may end the container.
 func testStopCommand(t *testing.T, d *harness.Daemon) {
-	const app = `trap 'cat /dev/shm/said; exit' TERM; trap 'exit 7' USR1; echo up; while :; do sleep 0.1; done`
+	const app = `trap 'cat /tmp/said; exit' TERM; trap 'exit 7' USR1; echo $$ >/tmp/pid; echo up; while :; do sleep 0.1; done`
 	stop := func(name, command string) (logs string) {
 		d.Docker("run", "-d", "--name", name, "-u", "1234", "-e", "WORD=bye", "--stop-timeout", "60", "-l", "satl.stop.command="+command, "app:1", "sh", "-c", app)
 		harness.Eventually(t, 30*time.Second, "the start of "+name, func() bool { return d.Docker("logs", name) == "up" })
@@ -21,10 +21,10 @@ func testStopCommand(t *testing.T, d *harness.Daemon) {
 		d.Docker("stop", name)
 		return d.Docker("logs", name)
 	}
-	if logs := stop("fails", `echo $WORD $(id -u) >/dev/shm/said; echo sorry; exit 3`); logs != "up\nbye 1234" {
+	if logs := stop("fails", `echo $WORD $(id -u) >/tmp/said; echo sorry; exit 3`); logs != "up\nbye 1234" {
 		t.Errorf("the container printed %q", logs)
 	}
-	stop("quits", `["sh", "-c", "kill -USR1 1; sleep 600"]`)
+	stop("quits", `["sh", "-c", "kill -USR1 $(cat /tmp/pid); sleep 600"]`)
 	if c, _ := d.FindContainer("quits"); c.State.ExitCode != 7 {
 		t.Errorf("the container that its command ends has exit code %d, want 7", c.State.ExitCode)
 	}

@@ -32,7 +32,7 @@ import (
 //	probe-9   TestProbes/as the container's user
 //	probe-10  TestProbes/no shell
 //	probe-11  TestProbes/calls on a probed container, TestProbes/calls while a probe hangs
-//	probe-12  TestProbes/paused; jails cannot be paused
+//	probe-12  TestProbes/paused
 
 func TestProbes(t *testing.T) {
 	testutil.Core(t)
@@ -74,7 +74,7 @@ func killedAtTimeout(t *testing.T, d *harness.Daemon, name string, hc *container
 	c := d.AwaitContainer(20*time.Second, name, "running", func(c container.InspectResponse) bool { return c.State.Running })
 	first, last := map[int]time.Time{}, map[int]time.Time{}
 	var results []*container.HealthcheckResult
-	for deadline := time.Now().Add(40 * time.Second); len(results) < 4; {
+	for deadline := time.Now().Add(testutil.Stretched(40 * time.Second)); len(results) < 4; {
 		if time.Now().After(deadline) {
 			t.Fatalf("only %d probes ended in 40s, want 4", len(results))
 		}

@@ -30,8 +30,7 @@ func TestGiantProbeOutput(t *testing.T) {
 		d.FindContainer("web")
 	}
 	pid := d.Cmd.Process.Pid
-	resetPeakMemory(t, pid)
-	before := memory(t, pid, "VmRSS")
+	before, peak := watchMemory(t, pid)
 	harness.Touch(t, ctl, "flood")
 	var took []time.Duration
 	c, _ := d.FindContainer("web")
@@ -48,7 +47,7 @@ func TestGiantProbeOutput(t *testing.T) {
 			c, _ = d.FindContainer("web")
 		}
 	}
-	grown := memory(t, pid, "VmHWM") - before
+	grown := peak() - before
 	slices.Sort(took)
 	p99 := took[len(took)*99/100]
 	t.Logf("the daemon grew by %d KiB from %d KiB; %d DNS lookups, p99 %v, slowest %v", grown>>10, before>>10, len(took), p99, took[len(took)-1])

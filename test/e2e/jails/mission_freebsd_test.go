@@ -21,11 +21,13 @@ import (
 	"github.com/docker/docker/pkg/stdcopy"
 
 	"satld/test/jailtest"
+	"satld/test/testutil"
 )
 
 // TestMission follows a service from the installation of satld to `satld cleanup`. No request
 // may fail from the moment that its first task has passed a probe.
 func TestMission(t *testing.T) {
+	testutil.Core(t)
 	launch := asService
 	if os.Getenv("SATL_TEST_PACKAGE") == "" {
 		launch = asChild

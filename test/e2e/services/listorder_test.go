@@ -25,6 +25,7 @@ volumes: {wal: {}, base: {}}
 
 // Docker's CLI reorders lists in an update, and the next deploy brings the file's order again.
 func TestOrderOfListsRestartsNothing(t *testing.T) {
+	harness.LinuxOnly(t, "its lists include ulimits and capabilities, which jails lack")
 	harness.Parallel(t)
 	d := harness.Loaded(t)
 	file := filepath.Join(d.Dir, "compose.yaml")

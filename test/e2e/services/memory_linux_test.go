@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: limits a node with a cgroup, and reads oom_score_adj. Package jails has the tests for FreeBSD.
+
 package services
 
 import (

@@ -5,6 +5,7 @@ package services
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,7 +18,7 @@ services:
     image: app:1
     volumes: ["data:/data"]
     configs: [text]
-    ulimits: {nofile: 1000}
+    %s
     deploy: {update_config: {order: stop-first, failure_action: rollback, monitor: 1s}}
     %s
 volumes: {data: {}}
@@ -29,7 +30,8 @@ func TestOldTaskStaysIfSuccessorCannotStart(t *testing.T) {
 	d := harness.Loaded(t)
 	file := filepath.Join(t.TempDir(), "compose.yaml")
 	up := "compose -f " + file + " up --resolve-image never --wait-timeout 5m"
-	write := func(keys string) { harness.WriteFile(t, file, fmt.Sprintf(preflightProject, keys)) }
+	ulimits := harness.BySystem("ulimits: {nofile: 1000}", "") // jails have none
+	write := func(keys string) { harness.WriteFile(t, file, fmt.Sprintf(preflightProject, ulimits, keys)) }
 	write("")
 	d.ExpectSatl(0, "", up)
 	old := d.ContainersBySlot("pre_web", 1)[1]
@@ -43,6 +45,9 @@ func TestOldTaskStaysIfSuccessorCannotStart(t *testing.T) {
 		{"sysctls: {net.core.absent: 1}", "net/core/absent"},
 		{"tmpfs: ['/scratch:huge=sometimes']", "/scratch"},
 	} {
+		if strings.HasPrefix(c.keys, "sysctls") && !harness.OnLinux(t, "jails have no sysctls") {
+			continue
+		}
 		write(c.keys)
 		d.ExpectSatl(1, c.want, up)
 		d.AwaitUpdate(time.Minute, "pre_web", "rollback_completed")
@@ -51,8 +56,10 @@ func TestOldTaskStaysIfSuccessorCannotStart(t *testing.T) {
 		}
 	}
 
-	write(`<<: {user: "7", init: true, read_only: true, tmpfs: ["/scratch:size=1m"], sysctls: {net.ipv4.conf.eth0.rp_filter: 0, net.core.somaxconn: 99}}`)
-	d.ExpectSatl(0, "", up)
+	if harness.OnLinux(t, "jails have no sysctls and no init") {
+		write(`<<: {user: "7", init: true, read_only: true, tmpfs: ["/scratch:size=1m"], sysctls: {net.ipv4.conf.eth0.rp_filter: 0, net.core.somaxconn: 99}}`)
+		d.ExpectSatl(0, "", up)
+	}
 	write(`user: "7"`)
 	d.ExpectSatl(0, "", up)
 }

@@ -53,7 +53,7 @@ func TestUpdateLosesNoRequest(t *testing.T) {
 	}
 	reports := make([]chan loadgen.Report, len(runs))
 	for i, r := range runs {
-		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+		ctx, cancel := context.WithTimeout(context.Background(), testutil.Stretched(3*time.Minute))
 		defer cancel()
 		updated, stopLoad := context.WithCancel(ctx)
 		defer stopLoad()
@@ -207,7 +207,7 @@ func TestFailedUpdateLeavesTheOldTasks(t *testing.T) {
 		for _, x := range d.Running(name) {
 			old[x.ID] = true
 		}
-		ctx, stopLoad := context.WithTimeout(context.Background(), 2*time.Minute)
+		ctx, stopLoad := context.WithTimeout(context.Background(), testutil.Stretched(2*time.Minute))
 		defer stopLoad()
 		reports := make(chan loadgen.Report, 1)
 		go func() { reports <- loadgen.Run(ctx, loadgen.Config{Addr: addr, Rate: 100}) }()

@@ -51,10 +51,12 @@ func TestSecrets(t *testing.T) {
 			t.Errorf("%s: %q, want %q", script, got, want)
 		}
 	}
-	mounts := inside("cat /proc/mounts")
-	for _, path := range []string{"/run/secrets/db", "/etc/keys/db", "/settings", "/bin/script"} {
-		if !strings.Contains(mounts, "tmpfs "+path+" tmpfs ro,") {
-			t.Errorf("%s is not a read-only tmpfs mount:\n%s", path, mounts)
+	if harness.OnLinux(t, "reads /proc/mounts") {
+		mounts := inside("cat /proc/mounts")
+		for _, path := range []string{"/run/secrets/db", "/etc/keys/db", "/settings", "/bin/script"} {
+			if !strings.Contains(mounts, "tmpfs "+path+" tmpfs ro,") {
+				t.Errorf("%s is not a read-only tmpfs mount:\n%s", path, mounts)
+			}
 		}
 	}
 

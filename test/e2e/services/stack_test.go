@@ -3,8 +3,6 @@
 package services
 
 import (
-	"os"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -18,31 +16,9 @@ func TestStack(t *testing.T) {
 	harness.Parallel(t)
 	s := harness.NewSite(t, 1)
 	d := s.Nodes[0]
-	links := func() string {
-		out, err := exec.Command("ip", "-n", s.NodeNS(0), "-o", "link").Output()
-		if err != nil {
-			t.Fatal(err)
-		}
-		var names []string
-		for line := range strings.Lines(string(out)) {
-			names = append(names, strings.Fields(line)[1])
-		}
-		return strings.Join(names, " ")
-	}
-	mounts := func() (under []string) {
-		data, err := os.ReadFile("/proc/self/mountinfo")
-		if err != nil {
-			t.Fatal(err)
-		}
-		for line := range strings.Lines(string(data)) {
-			if strings.Contains(line, d.Dir) {
-				under = append(under, line)
-			}
-		}
-		return under
-	}
+	links := func() string { return strings.Join(d.Interfaces(), " ") }
 	harness.Eventually(t, 30*time.Second, "the node has the bridge of the ingress network", func() bool { return strings.Contains(links(), " sb") })
-	before, mountsBefore := links(), mounts()
+	before, mountsBefore := links(), d.Mounts()
 	deploy := func() {
 		t.Helper()
 		d.Docker("stack", "deploy", "-q", "--detach=false", "--resolve-image", "never", "-c", "../../../testdata/compose/shop/compose.yaml", "shop")
@@ -104,6 +80,6 @@ func TestStack(t *testing.T) {
 		t.Errorf("stack ls still shows the stack: %s", left)
 	}
 	harness.Eventually(t, 30*time.Second, "all containers are removed", func() bool { return d.Docker("ps", "-aq") == "" })
-	harness.Eventually(t, 30*time.Second, "all mounts are removed", func() bool { return len(mounts()) == len(mountsBefore) })
+	harness.Eventually(t, 30*time.Second, "all mounts are removed", func() bool { return len(d.Mounts()) == len(mountsBefore) })
 	harness.Eventually(t, 30*time.Second, "all links are removed", func() bool { return links() == before })
 }

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: sends traffic between nodes, and changes nftables' rules for bridges.
+
 package traffic
 
 import (

@@ -33,8 +33,8 @@ func addRoutes(services []*harness.FrontedSite, routes []string) {
 	s := services[0].Site
 	s.T.Helper()
 	if slices.Contains(routes, "ipv6") {
-		s.In(s.NodeNS(0), "addr", "add", nodeAddr6+"/64", "dev", "eth0", "nodad")
-		s.In(s.ClientNS(), "addr", "add", clientAddr6+"/64", "dev", "eth0", "nodad")
+		s.AddAddr6(s.NodeNS(0), nodeAddr6)
+		s.AddAddr6(s.ClientNS(), clientAddr6)
 	}
 	for _, f := range services {
 		awaitTasks(f, harness.WebReplicas)

@@ -116,10 +116,6 @@ func awaitWithdrawn(t *target)   { awaitTasks(t.FrontedSite, harness.WebReplicas
 func awaitReturned(t *target)    { awaitTasks(t.FrontedSite, harness.WebReplicas) }
 func beginRollback(t *target)    { t.Nodes[0].Docker("service", "rollback", "-d", "-q", t.Service) }
 
-func awaitNodes(s *harness.Site) {
-	harness.Eventually(s.T, time.Minute, "all nodes are ready", func() bool { return s.Reachable() == len(s.Nodes) })
-}
-
 // restartDaemons restarts satld on one node after the other, as in an upgrade.
 func restartDaemons(s *harness.Site, _ []*target) {
 	for _, d := range slices.Backward(s.Nodes) {

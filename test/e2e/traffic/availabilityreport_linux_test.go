@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: the report of TestAvailability.
+
 package traffic
 
 import (

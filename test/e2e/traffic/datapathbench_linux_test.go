@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: a measurement with wrk, tc(8) and traffic between nodes.
+
 package traffic
 
 import (
@@ -60,8 +62,8 @@ func nginxSite(t *testing.T, nodes int, flags ...string) *harness.FrontedSite {
 // TestDataPathRates drives nginx at full rate through a published port, the forwarder and HAProxy, in turns.
 func TestDataPathRates(t *testing.T) {
 	f := nginxSite(t, 1, "--network=front")
-	f.In(f.NodeNS(0), "addr", "add", nodeAddr6+"/64", "dev", "eth0", "nodad")
-	f.In(f.ClientNS(), "addr", "add", clientAddr6+"/64", "dev", "eth0", "nodad")
+	f.AddAddr6(f.NodeNS(0), nodeAddr6)
+	f.AddAddr6(f.ClientNS(), clientAddr6)
 	paths := []struct{ name, addr string }{
 		{"HAProxy", publishedAddr(f, webPort+1)},
 		{"published port", publishedAddr(f, webPort)},

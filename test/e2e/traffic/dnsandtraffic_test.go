@@ -278,8 +278,10 @@ func TestPeersFindEachOther(t *testing.T) {
 	if got := d.Resolve("lone.1"); !slices.Equal(got, []string{harness.Address(t, c)}) {
 		t.Errorf("lone.1 resolves to %v, want %s", got, harness.Address(t, c))
 	}
-	if got, _, err := d.LookupHost(harness.ExternalName); err != nil || !slices.Equal(got, []string{harness.ExternalAddr}) {
-		t.Errorf("an external name resolves to %v, want %s: %v", got, harness.ExternalAddr, err)
+	if harness.OnLinux(t, harness.NeedsResolver) {
+		if got, _, err := d.LookupHost(harness.ExternalName); err != nil || !slices.Equal(got, []string{harness.ExternalAddr}) {
+			t.Errorf("an external name resolves to %v, want %s: %v", got, harness.ExternalAddr, err)
+		}
 	}
 }
 

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: tests the resolver at 127.0.0.11 from inside network namespaces. Package jails has TestDNS.
+
 package traffic
 
 import (
@@ -138,7 +140,7 @@ func TestNamesWithoutDaemon(t *testing.T) {
 		d.Start()
 	}
 	shims := func() (pids []int) {
-		for _, p := range harness.Procs("/proc") {
+		for _, p := range harness.Procs() {
 			if args := fmt.Sprint(p.Args); strings.Contains(args, "shim") && strings.Contains(args, d.State) {
 				pids = append(pids, p.Pid)
 			}

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: captures the traffic between nodes with a packet socket.
+
 package traffic
 
 import (

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: its image is made of Debian's packages.
+
 package traffic
 
 import (

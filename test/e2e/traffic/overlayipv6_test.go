@@ -44,9 +44,9 @@ func checkOverlayIPv6(s *harness.Site) {
 	}
 	const client = "2001:db8:77::100"
 	host := func(i int) string { return fmt.Sprintf("2001:db8:77::%d", i+1) }
-	s.In(s.ClientNS(), "addr", "add", client+"/64", "dev", "eth0", "nodad")
+	s.AddAddr6(s.ClientNS(), client)
 	for i := range s.Nodes {
-		s.In(s.NodeNS(i), "addr", "add", host(i)+"/64", "dev", "eth0", "nodad")
+		s.AddAddr6(s.NodeNS(i), host(i))
 	}
 	file := filepath.Join(a.Dir, "stack.yml")
 	if err := os.WriteFile(file, []byte(stackWithIPv6), 0o644); err != nil {

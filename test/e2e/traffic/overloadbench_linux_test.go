@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: a measurement with cgroups and images of Debian's packages.
+
 package traffic
 
 import (

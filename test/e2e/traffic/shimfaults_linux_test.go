@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: the shim owns a table of nftables, which outlasts a flush.
+
 package traffic
 
 import (

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: a measurement with /proc and traffic between nodes.
+
 package traffic
 
 import (

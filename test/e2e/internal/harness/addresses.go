@@ -3,10 +3,14 @@
 package harness
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"syscall"
+
+	"satld/internal/resolvconf"
 )
 
 // DropAddr takes a node's address and default route away. A daemon that starts now has booted before DHCP answers.
@@ -54,4 +58,21 @@ func (s *Site) Clone(i int) int {
 		}
 	}
 	return len(s.Nodes) - 1
+}
+
+// lease gives a namespace its address and routes.
+func (s *Site) lease(ns, addr string) {
+	s.T.Helper()
+	s.In(ns, "addr", "add", addr+"/24", "dev", "eth0")
+	s.In(ns, "route", "add", "default", "via", "10.77.0.254")
+	// A site has no internet. Without this, each question to a registry would wait for the timeouts of DNS.
+	conf, err := os.ReadFile(resolvconf.Path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.T.Fatal(err)
+	}
+	for _, server := range resolvconf.Parse(conf).Servers {
+		if addr := server.Addr(); addr.Is4() && !addr.IsLoopback() {
+			s.In(ns, "route", "replace", "unreachable", addr.String())
+		}
+	}
 }

@@ -62,8 +62,7 @@ func (d *Daemon) Background(program string, args ...string) (output *testutil.Bu
 // Install replaces the programs in a directory with new files, as a package manager does.
 func Install(t *testing.T, from, to string) {
 	t.Helper()
-	argv := []string{filepath.Join(from, "satld"), filepath.Join(from, "satl"), filepath.Join(from, "satl-init"), to}
-	if out, err := exec.Command("install", argv...).CombinedOutput(); err != nil {
-		t.Fatalf("install: %v: %s", err, out)
+	for _, program := range BySystem([]string{"satld", "satl", "satl-init"}, []string{"satld", "satl"}) {
+		mustExecute(t, "install", filepath.Join(from, program), to)
 	}
 }

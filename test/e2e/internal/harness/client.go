@@ -61,7 +61,7 @@ func (d *Daemon) Call(method, path string, body any) (status int, answer []byte)
 		d.T.Fatal(err)
 	}
 	req.Header.Set("Content-Type", "application/json")
-	client := UnixClient(d.Sock, 60*time.Second)
+	client := UnixClient(d.Sock, testutil.Stretched(time.Minute))
 	resp, err := client.Do(req)
 	if err != nil {
 		d.T.Fatalf("%s %s: %v", method, path, err)
@@ -338,7 +338,7 @@ func Stamp(t time.Time) string {
 // client on the host. err is set if the answer is missing or is not NOERROR.
 func (d *Daemon) LookupHost(name string) (addrs []string, ttl uint32, err error) {
 	q := new(dns.Msg).SetQuestion(name+".", dns.TypeA)
-	r, _, err := (&dns.Client{Timeout: 2 * time.Second}).Exchange(q, d.Subnet+".0.1:53")
+	r, _, err := (&dns.Client{Timeout: testutil.Stretched(2 * time.Second)}).Exchange(q, d.Subnet+".0.1:53")
 	if err != nil {
 		return nil, 0, err
 	}

@@ -47,7 +47,7 @@ func (s *Site) Leader(not int) (leader int) {
 
 // Leads reports whether a node answers within a second that it is the leader.
 func (s *Site) Leads(i int) bool {
-	resp, err := UnixClient(s.Nodes[i].Sock, time.Second).Get("http://satl/v1.47/nodes")
+	resp, err := UnixClient(s.Nodes[i].Sock, testutil.Stretched(time.Second)).Get("http://satl/v1.47/nodes")
 	if err != nil {
 		return false
 	}

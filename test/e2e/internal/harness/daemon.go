@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -78,12 +77,25 @@ func NewDaemon(t *testing.T, extra ...string) *Daemon {
 		T: t, N: n, Dir: dir, State: filepath.Join(dir, "state"), Sock: filepath.Join(dir, "satl.sock"),
 		Network: fmt.Sprintf("st%x%d", os.Getpid(), n), Subnet: fmt.Sprintf("10.%d", 130+slot), Extra: extra,
 	}
-	if d.Log, err = os.Create(filepath.Join(dir, "satld.log")); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(d.destroy)
+	d.setUp()
 	d.Start()
 	return d
+}
+
+// setUp prepares the first start, and the cleanup after the test.
+func (d *Daemon) setUp() {
+	d.T.Helper()
+	var err error
+	d.Log, err = os.Create(filepath.Join(d.Dir, "satld.log"))
+	must(d.T, err)
+	d.T.Cleanup(func() {
+		d.Log.Close()
+		if err := os.RemoveAll(d.Dir); err != nil {
+			d.T.Errorf("remove scratch directory: %v", err)
+		}
+	})
+	local.provide(d)
+	d.T.Cleanup(d.destroy)
 }
 
 // addressRanges is how many address ranges the daemons can choose from. Range n
@@ -149,17 +161,12 @@ func StartTied(cmd *exec.Cmd) error {
 	return <-started
 }
 
-// InNamespace returns the arguments that run a command in the daemon's network. `ip netns exec` would
-// also create a mount namespace, and a restarted daemon would not see the mounts of its containers.
+// InNamespace returns the arguments that run a command in the daemon's network.
 func (d *Daemon) InNamespace(argv ...string) []string {
 	if d.Netns == "" {
 		return argv
 	}
-	enter := []string{"nsenter", "--net=" + NetnsDir + d.Netns}
-	if d.mountsOf != "" {
-		enter = append(enter, "--mount="+d.mountsOf+"/ns/mnt")
-	}
-	return slices.Concat(enter, []string{"--"}, argv)
+	return append(local.enter(d), argv...)
 }
 
 // Start runs the daemon and waits until it answers.
@@ -226,82 +233,13 @@ func (d *Daemon) end(sig syscall.Signal) {
 	d.Cmd = nil
 }
 
-// destroy stops the daemon, runs `satld cleanup` and reports what is left
-// behind.
-func (d *Daemon) destroy() {
-	d.Term()
-	if d.T.Failed() {
-		d.T.Log(d.logTail())
-	}
-	argv := append(d.InNamespace(d.Program(), "cleanup"), d.Flags()...)
-	if d.Programs == "" { // earlier releases lack the flag
-		argv = append(argv, "--no-grace")
-	}
-	for start := time.Now(); ; {
-		out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput()
-		if err == nil {
-			break
-		}
-		// On an overloaded machine a tool may time out. Retry, as an operator would.
-		if !bytes.Contains(out, []byte("deadline exceeded")) || testutil.Expired(start, 20*time.Second) {
-			d.T.Errorf("cleanup: %v\n%s", err, out)
-			break
-		}
-	}
-	// The shim exits by itself, a moment after its last container.
-	left := d.leftovers()
-	for start := time.Now(); len(left) > 0 && !testutil.Expired(start, 5*time.Second); left = d.leftovers() {
-		time.Sleep(50 * time.Millisecond)
-	}
-	for _, l := range left {
-		d.T.Errorf("left behind: %s", l)
-	}
-	d.Log.Close()
-	if err := os.RemoveAll(d.Dir); err != nil {
-		d.T.Errorf("remove scratch directory: %v", err)
-	}
-}
-
-// leftovers lists what the daemon has left on the machine.
-func (d *Daemon) leftovers() []string {
-	var left []string
-	if data, err := os.ReadFile(cmp.Or(d.mountsOf, "/proc/self") + "/mountinfo"); err == nil {
-		for line := range strings.Lines(string(data)) {
-			if strings.Contains(line, d.Dir) {
-				left = append(left, "mount "+strings.TrimSpace(line))
-			}
-		}
-	}
-	for _, pid := range ProcessesOf(d.Dir) {
-		argv, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // it may have ended
-		left = append(left, fmt.Sprintf("process %d %q", pid, argv))
-	}
-	links, _ := net.Interfaces()
-	for _, l := range links {
-		if l.Name == d.Network {
-			left = append(left, "interface "+l.Name)
-		}
-		addrs, _ := l.Addrs()
-		for _, a := range addrs {
-			if strings.HasPrefix(a.String(), d.Subnet+".") {
-				left = append(left, "interface "+l.Name+" "+a.String())
-			}
-		}
-	}
-	argv := d.InNamespace("nft", "list", "ruleset")
-	if out, err := exec.Command(argv[0], argv[1:]...).Output(); err == nil && strings.Contains(string(out), d.Subnet+".") {
-		left = append(left, "nft rules of "+d.Subnet)
-	}
-	return left
-}
-
 // logTail returns the end of the daemon's log and saves the whole log.
 func (d *Daemon) logTail() string { return testutil.LogExcerpt(d.T, d.Log.Name()) }
 
 // Get sends a GET request to the daemon's API. A status of 400 or more is an
 // error.
 func (d *Daemon) Get(path string) ([]byte, error) {
-	client := UnixClient(d.Sock, 10*time.Second)
+	client := UnixClient(d.Sock, testutil.Stretched(10*time.Second))
 	resp, err := client.Get("http://satl/v1.47" + path)
 	if err != nil {
 		return nil, err

@@ -26,7 +26,7 @@ func fetchVia(dial func(ctx context.Context, network, addr string) (net.Conn, er
 	const limit = 3 * time.Second
 	client := http.Client{Timeout: testutil.Scaled(limit), Transport: &http.Transport{DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(ctx, limit)
+			ctx, cancel := context.WithTimeout(ctx, testutil.Stretched(limit))
 			defer cancel()
 			return dial(ctx, network, addr)
 		}}}

@@ -3,14 +3,15 @@
 package harness
 
 import (
-	"archive/tar"
 	"bytes"
 	"compress/gzip"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -25,62 +26,13 @@ import (
 )
 
 // AppImage returns the path of an archive with app:1 and app:2, which contain
-// the test server and busybox.
+// the test server, a shell and the usual commands.
 var AppImage = once("app", func() (string, error) {
-	root := new(bytes.Buffer)
-	w := tar.NewWriter(root)
-	for _, dir := range []string{"bin", "etc", "tmp", "root", "var", "proc", "sys", "dev"} {
-		mode := int64(0o755)
-		if dir == "tmp" {
-			mode = 0o1777
-		}
-		if err := w.WriteHeader(&tar.Header{Name: dir + "/", Typeflag: tar.TypeDir, Mode: mode}); err != nil {
-			return "", err
-		}
-	}
-	busybox, err := exec.LookPath("busybox")
+	root, err := appRoot()
 	if err != nil {
 		return "", err
 	}
-	for name, from := range map[string]string{"bin/busybox": busybox, "app": filepath.Join(Bin, "testapp")} {
-		data, err := os.ReadFile(from)
-		if err != nil {
-			return "", err
-		}
-		if err := w.WriteHeader(&tar.Header{Name: name, Typeflag: tar.TypeReg, Mode: 0o755, Size: int64(len(data))}); err != nil {
-			return "", err
-		}
-		if _, err := w.Write(data); err != nil {
-			return "", err
-		}
-	}
-	for name, text := range map[string]string{
-		"etc/passwd": "root:x:0:0:root:/root:/bin/sh\nweb:x:1000:1000:web:/tmp:/bin/sh\n",
-		"etc/group":  "root:x:0:\nweb:x:1000:\n",
-	} {
-		if err := w.WriteHeader(&tar.Header{Name: name, Typeflag: tar.TypeReg, Mode: 0o644, Size: int64(len(text))}); err != nil {
-			return "", err
-		}
-		if _, err := io.WriteString(w, text); err != nil {
-			return "", err
-		}
-	}
-	applets, err := exec.Command(busybox, "--list").Output()
-	if err != nil {
-		return "", err
-	}
-	for _, a := range strings.Fields(string(applets)) {
-		if a == "busybox" {
-			continue
-		}
-		if err := w.WriteHeader(&tar.Header{Name: "bin/" + a, Typeflag: tar.TypeSymlink, Linkname: "/bin/busybox", Mode: 0o777}); err != nil {
-			return "", err
-		}
-	}
-	if err := w.Close(); err != nil {
-		return "", err
-	}
-	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(root.Bytes())), nil },
+	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(root)), nil },
 		tarball.WithCompressionLevel(gzip.NoCompression)) // cheap to unpack: almost every test loads it
 	if err != nil {
 		return "", err
@@ -158,9 +110,14 @@ var ReplicatedImage = packagesImage("replicated", "debian:12")
 // PHPImage returns the path of an archive with nginx and php-fpm, php:fpm. Only benchmarks use it.
 var PHPImage = packagesImage("php", "php:fpm")
 
+var errNoDebian = errors.New("its image is made of Debian's packages")
+
 // packagesImage returns a function that makes an image from Debian's packages once, with scripts/make-KIND-image.
 func packagesImage(kind, tag string) func() (string, error) {
 	return once(kind, func() (string, error) {
+		if runtime.GOOS != "linux" {
+			return "", errNoDebian
+		}
 		out := filepath.Join(imageDir(), kind+".tar")
 		script, err := filepath.Abs("../../../scripts/make-" + kind + "-image")
 		if err != nil {
@@ -180,6 +137,9 @@ func SkipWithoutPackages(t *testing.T, err error) {
 	t.Helper()
 	if err == nil {
 		return
+	}
+	if errors.Is(err, errNoDebian) {
+		LinuxOnly(t, err.Error())
 	}
 	for _, why := range []string{"apt-", "Unable to locate", "Failed to fetch", "Could not resolve", "Temporary failure"} {
 		if strings.Contains(err.Error(), why) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"satld/test/loadgen"
+	"satld/test/testutil"
 )
 
 // LoadRate is the rate of StartLoad. The default is low because tests may share
@@ -40,7 +41,7 @@ func (s *Site) StartLoad(port int, timeout time.Duration) *PortLoad {
 	u := &PortLoad{s: s, Stop: cancel, Reports: make([]loadgen.Report, len(s.Nodes)), Down: make([][]Span, len(s.Nodes))}
 	for i := range s.Nodes {
 		u.Wg.Go(func() {
-			u.Reports[i] = loadgen.Run(ctx, loadgen.Config{Addr: fmt.Sprintf("%s:%d", s.Addr(i), port), Rate: *LoadRate, Timeout: timeout,
+			u.Reports[i] = loadgen.Run(ctx, loadgen.Config{Addr: fmt.Sprintf("%s:%d", s.Addr(i), port), Rate: *LoadRate, Timeout: testutil.Stretched(timeout),
 				Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 					return DialIn(ctx, s.ClientNS(), network, addr)
 				}})

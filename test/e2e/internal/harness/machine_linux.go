@@ -3,6 +3,7 @@
 package harness
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -10,18 +11,30 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/miekg/dns"
 	"golang.org/x/sys/unix"
 
 	"satld/internal/platform"
 	"satld/test/nettest"
+	"satld/test/testutil"
 )
 
-// onMachine runs the tests in their own network and mount namespace. Their
+type linux struct{}
+
+var local system = linux{}
+
+// nodesDir holds the state of the nodes of sites, in memory: managers that share one busy disk lose
+// their leadership. Single daemons use the disk.
+const nodesDir = "/dev/shm"
+
+func (linux) tools() []string { return []string{"runc", "nft", "docker", "ip", "busybox"} }
+
+// run runs the tests in their own network and mount namespace. Their
 // addresses cannot clash with the host's, and an interrupted run leaves nothing
 // on the host.
-func onMachine(tests func() int) int {
+func (linux) run(tests func() int) int {
 	return nettest.Run(func() int {
 		if !nettest.Inside() {
 			SkipReason = "cannot create a network namespace"
@@ -94,3 +107,56 @@ func serveNames() error {
 	}
 	return nil
 }
+
+// provide has nothing to add to the namespaces of run.
+func (linux) provide(*Daemon) {}
+
+// enter avoids `ip netns exec`, which would also create a mount namespace. A restarted daemon would then
+// not see the mounts of its containers.
+func (linux) enter(d *Daemon) []string {
+	argv := []string{"nsenter", "--net=" + NetnsDir + d.Netns}
+	if d.mountsOf != "" {
+		argv = append(argv, "--mount="+d.mountsOf+"/ns/mnt")
+	}
+	return append(argv, "--")
+}
+
+// On an overloaded machine a tool may time out.
+func (linux) cleanupMayPass(output string, since time.Time) bool {
+	return strings.Contains(output, "deadline exceeded") && !testutil.Expired(since, 20*time.Second)
+}
+
+func (linux) addCommands(root *imageRoot) error {
+	busybox, err := exec.LookPath("busybox")
+	if err != nil {
+		return err
+	}
+	root.copy("bin/busybox", busybox)
+	applets, err := execute(busybox, "--list")
+	for applet := range strings.FieldsSeq(applets) {
+		if applet != "busybox" {
+			root.link("bin/"+applet, "/bin/busybox")
+		}
+	}
+	return err
+}
+
+func (linux) mounts(d *Daemon) ([]string, error) {
+	data, err := os.ReadFile(cmp.Or(d.mountsOf, "/proc/self") + "/mountinfo")
+	return strings.Split(string(data), "\n"), err
+}
+
+func (linux) interfaces(d *Daemon) (names []string, _ error) {
+	argv := d.InNamespace("ip", "-o", "link")
+	out, err := exec.Command(argv[0], argv[1:]...).Output()
+	for line := range strings.Lines(string(out)) {
+		names = append(names, strings.TrimSuffix(strings.Fields(line)[1], ":"))
+	}
+	return names, err
+}
+
+func (linux) rules(d *Daemon) (string, error) {
+	return execute(d.InNamespace("nft", "list", "ruleset")...)
+}
+
+func (linux) flushRules(d *Daemon) { mustExecute(d.T, d.InNamespace("nft", "flush", "ruleset")...) }

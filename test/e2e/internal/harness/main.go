@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -20,15 +19,10 @@ var Bin string
 // Scratch holds the files that the tests of one package build. It is removed after them.
 var Scratch string
 
-// nodesDir holds the state of the nodes of sites, in memory: managers that share one busy disk lose
-// their leadership. Single daemons use the disk.
-const nodesDir = "/dev/shm"
-
 // SkipReason says why this machine cannot run the tests; it is empty if it can.
 var SkipReason string
 
-// Main builds the programs once and runs the tests in their own network and
-// mount namespace.
+// Main builds the programs once and runs the tests.
 func Main(m *testing.M) int {
 	if SkipReason = unsupported(); SkipReason != "" {
 		fmt.Fprintf(os.Stderr, "\n*** e2e: SKIPPED: %s ***\n\n", SkipReason)
@@ -43,8 +37,8 @@ func Main(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	testutil.SetParallel(5)
-	return onMachine(m.Run)
+	testutil.SetParallel(BySystem(5, 2))
+	return local.run(m.Run)
 }
 
 const (
@@ -59,20 +53,17 @@ const (
 )
 
 func unsupported() string {
-	if runtime.GOOS != "linux" {
-		return "these tests run on Linux only"
-	}
 	if !testutil.Privileged() {
 		return "must be root"
 	}
 	var missing []string
-	for _, tool := range []string{"runc", "nft", "docker", "ip", "busybox"} {
+	for _, tool := range local.tools() {
 		if _, err := exec.LookPath(tool); err != nil {
 			missing = append(missing, tool)
 		}
 	}
 	if len(missing) > 0 {
-		return "not installed: " + strings.Join(missing, ", ") + " (scripts/debian-setup installs them)"
+		return "not installed: " + strings.Join(missing, ", ") + " (make test installs them)"
 	}
 	return ""
 }

@@ -18,8 +18,11 @@ import (
 
 // runDir is shared by the packages of one `go test` command. It is the command's work
 // directory, which holds their binaries and is removed at the end. It is empty for a
-// binary that was built with -c or -o, which shares nothing.
+// binary that was built with -c or -o, which shares nothing unless SATL_E2E_RUN names a directory.
 var runDir = func() string {
+	if dir := os.Getenv("SATL_E2E_RUN"); dir != "" {
+		return dir
+	}
 	self, err := os.Executable()
 	if dir := filepath.Dir(filepath.Dir(self)); err == nil && strings.HasPrefix(filepath.Base(dir), "go-build") {
 		return dir

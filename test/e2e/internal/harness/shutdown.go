@@ -28,5 +28,5 @@ func (s *Site) PowerOff(i int) {
 			s.T.Fatal(err)
 		}
 	}
-	s.IP("netns", "exec", s.NodeNS(i), "nft", "flush", "ruleset")
+	local.flushRules(s.Nodes[i])
 }

@@ -5,7 +5,6 @@ package traffic
 import (
 	"bufio"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -20,6 +19,7 @@ import (
 
 // Clients that keep their connections leave a task on another node when it is ejected, and when its machine is lost.
 func TestConnectionsLeaveBrokenTask(t *testing.T) {
+	harness.LinuxOnly(t, harness.NeedsTunnels)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	a, b := s.Nodes[0], s.Nodes[1]
@@ -29,7 +29,7 @@ func TestConnectionsLeaveBrokenTask(t *testing.T) {
 	a.Docker("run", "-d", "--name", "proxy", "--network", "back", "app:1")
 	harness.Eventually(t, 30*time.Second, "both tasks answer", func() bool { return len(s.CountAnswers(s.Addr(0)+":8080", 4)) == 2 })
 	near, far := a.Docker("ps", "-q", "--filter", "name=web"), b.Docker("ps", "-q", "--filter", "name=web")
-	proxy := fmt.Sprintf("../../proc/%d/ns/net", a.PidOf("proxy"))
+	proxy := s.ContainerNS(a.PidOf("proxy"))
 	own := b.Docker("inspect", "--format", "{{.NetworkSettings.Networks.back.IPAddress}}", far) + ":80"
 	vip, _, _ := strings.Cut(a.Docker("service", "inspect", "--format", "{{(index .Endpoint.VirtualIPs 1).Addr}}", "web"), "/")
 

@@ -11,6 +11,7 @@ import (
 
 // Outside names resolve in a container's search domains, and not in an internal network.
 func TestOutsideNames(t *testing.T) {
+	harness.LinuxOnly(t, harness.NeedsResolver)
 	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("network", "create", "--internal", "sealed")

@@ -14,8 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"satld/test/e2e/internal/harness"
 	"satld/test/testutil"
 )
@@ -127,10 +125,10 @@ func TestOutputOnFullDiskIsAnError(t *testing.T) {
 	if err := os.MkdirAll(logs, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := unix.Mount("tmpfs", logs, "tmpfs", 0, "size=1m"); err != nil {
-		t.Fatal(err)
+	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=1m", "tmpfs", logs).CombinedOutput(); err != nil {
+		t.Fatalf("mount: %v: %s", err, out)
 	}
-	defer unix.Unmount(logs, unix.MNT_DETACH)
+	defer exec.Command("umount", harness.BySystem("-l", "-f"), logs).Run() // the harness reports a mount that stays
 	out, stderr, err := d.Try("run", "--rm", "app:1", "head", "-c", "5000000", "/dev/zero")
 	if err == nil || !strings.Contains(stderr, "is the disk full?") {
 		t.Errorf("%d bytes, %v: %s", len(out), err, stderr)

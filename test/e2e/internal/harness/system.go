@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package harness
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"os/exec"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+)
+
+// system is what differs between Linux and FreeBSD. A namespace is a named network stack: a network
+// namespace on Linux, and a VNET jail on FreeBSD. What a method creates for a test ends with that test.
+type system interface {
+	machine
+	wiring
+}
+
+// machine runs the daemons.
+type machine interface {
+	// tools returns the programs that the tests need.
+	tools() []string
+	// run prepares the machine, and runs the tests on it.
+	run(tests func() int) int
+	// provide prepares the first start of a daemon.
+	provide(d *Daemon)
+	// enter returns the arguments that run a command in a daemon's namespace.
+	enter(d *Daemon) []string
+	// cleanupMayPass reports whether `satld cleanup` is worth repeating after it has failed with this output.
+	cleanupMayPass(output string, since time.Time) bool
+	// addCommands adds a shell and the usual commands to an image.
+	addCommands(root *imageRoot) error
+	processes() []Proc
+	// mounts returns a line for each mount that a daemon sees, except those of provide.
+	mounts(d *Daemon) ([]string, error)
+	interfaces(d *Daemon) ([]string, error)
+	// rules returns the rules of the packet filter in a daemon's namespace.
+	rules(d *Daemon) (string, error)
+	flushRules(d *Daemon)
+}
+
+// wiring connects the namespaces of a site.
+type wiring interface {
+	addHub(s *Site)
+	// plug creates a namespace whose interface eth0 is on the hub, and has an IPv4 address.
+	plug(s *Site, ns, addr string)
+	addAddr6(s *Site, ns, addr string)
+	setLink(s *Site, ns string, up bool)
+	// attach names the network stack of a process for dial.
+	attach(s *Site, ns string, pid int)
+	dial(ctx context.Context, ns, network, addr string) (net.Conn, error)
+}
+
+// Reasons for LinuxOnly and OnLinux that several tests share.
+const (
+	NeedsTunnels  = "sends traffic between nodes, and a node that is a jail may not configure vxlan(4)"
+	NeedsResolver = "needs the harness's resolver in /etc/resolv.conf, which takes a mount namespace"
+)
+
+// LinuxOnly skips the test on other systems.
+func LinuxOnly(t *testing.T, why string) {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skip("SKIPPED: only on Linux: " + why)
+	}
+}
+
+// OnLinux is LinuxOnly for a part of a test. It reports whether that part can run.
+func OnLinux(t *testing.T, why string) bool {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Log("SKIPPED in part: only on Linux: " + why)
+	}
+	return runtime.GOOS == "linux"
+}
+
+// BySystem returns the value for this system.
+func BySystem[T any](onLinux, onFreeBSD T) T {
+	if runtime.GOOS == "linux" {
+		return onLinux
+	}
+	return onFreeBSD
+}
+
+// execute runs a command, and returns its output.
+func execute(argv ...string) (string, error) {
+	out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput()
+	if err != nil {
+		err = fmt.Errorf("%s: %w: %s", strings.Join(argv, " "), err, out)
+	}
+	return string(out), err
+}
+
+// mustExecute is execute for a command that must succeed.
+func mustExecute(t *testing.T, argv ...string) {
+	t.Helper()
+	_, err := execute(argv...)
+	must(t, err)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
