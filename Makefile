@@ -94,13 +94,14 @@ vulncheck:
 	scripts/vulncheck '$(VULNDB)' linux freebsd
 
 # The two tiers of docs/internals/testing.md. Tests that lack root or a tool are skipped and listed.
+# FREEBSD_FLAGS are those of scripts/freebsd-test, such as -c to continue a run.
 test:
 	@$(SETUP) --if-possible
-	@if $(FREEBSD); then scripts/freebsd-test; else scripts/test; fi
+	@if $(FREEBSD); then scripts/freebsd-test -t short $(FREEBSD_FLAGS); else scripts/test; fi
 
 test-long:
 	@$(SETUP) --if-possible $$(grep -qsx ID=debian /etc/os-release && echo chromium:chromium)
-	@if $(FREEBSD); then echo "On FreeBSD, make test runs all tests for this system"; else scripts/test -long; fi
+	@if $(FREEBSD); then scripts/freebsd-test -t long $(FREEBSD_FLAGS); else scripts/test -long; fi
 
 # Without the end-to-end tests, and those that testutil.Slow skips: they start
 # containers, or wait for elections and time limits.

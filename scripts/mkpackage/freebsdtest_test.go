@@ -20,6 +20,7 @@ var readyHost = map[string]string{
 	"ocijail": `echo "ocijail version 0.6.0"`,
 	"pfctl":   `case $2 in info) echo "Status: Enabled" ;; nat) echo 'rdr-anchor "satl/*" all' ;; esac`,
 	"go": `if [ "$1" = version ]; then echo "go version go1.26"; exit; fi
+[ "$1" != build ] || exit 0
 echo "args $*"
 echo "=== RUN   TestA"; echo "--- PASS: TestA (0.00s)"; echo "    --- PASS: TestA/sub (0.00s)"
 echo "    b_test.go:7: got 1, want 2"; echo "--- FAIL: TestB (0.00s)"
@@ -42,7 +43,7 @@ func freebsdTest(t *testing.T, other map[string]string, args ...string) (report,
 		t.Fatal(err)
 	}
 	cmd := exec.Command("sh", append([]string{"../freebsd-test"}, args...)...)
-	cmd.Env = []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "FREEBSD_TEST_LOG=" + logFile}
+	cmd.Env = []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "FREEBSD_TEST_LOG=" + logFile, "FREEBSD_TEST_RESULTS=" + os.Getenv("FREEBSD_TEST_RESULTS")}
 	out, err := cmd.CombinedOutput()
 	if err != nil && !errors.As(err, new(*exec.ExitError)) {
 		t.Fatal(err)
@@ -116,5 +117,41 @@ cd image && eval "$2" '"$0.test" "-test.run=A|it'\''s \$x"'`,
 	}
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("%s is left on the host: %v", dir, err)
+	}
+}
+
+// A run that has lost its host continues with the interrupted test, and still reports earlier failures.
+func TestFreeBSDTestContinues(t *testing.T) {
+	t.Setenv("FREEBSD_TEST_RESULTS", t.TempDir())
+	tools := map[string]string{
+		"go": `case $1 in
+run) printf '%s\n' "short image TestAB" "long image TestA" "long pf TestC" "long pf TestD" ;;
+test) while [ "$1" != -o ]; do shift; done; cp "$(command -v tests)" "$2" ;;
+esac`,
+		"tests": `cd "$FREEBSD_TEST_RESULTS" && case $5 in
+'^TestAB$') echo "--- PASS: TestAB (0s)" ;;
+'^TestA$') echo "    a_test.go:7: got 1, want 2"; exit 1 ;;
+'^TestC$') mkdir lost && exit 255; echo "--- PASS: TestC (0s)" ;;
+'^TestD$') echo "    d_test.go:9: SKIPPED: only on Linux" ;;
+esac`,
+	}
+	for _, c := range []struct {
+		args           string
+		status         int
+		want, unwanted string
+	}{
+		{"", 2, "lost the connection during TestC", "TestD"},
+		{"-c", 1, "got 1, want 2\npf TestD: skipped: only on Linux\n\n2 passed, 1 failed, 1 skipped", "PASS image"},
+		{"-c -r ^pf", 0, "1 passed, 0 failed, 1 skipped", "PASS"},
+		{"-t short", 0, "PASS image TestAB", "pf TestC"},
+		{"-t long", 1, "1 passed, 1 failed, 1 skipped", "TestAB"},
+		{"-r nothing", 2, "no test matches nothing", "passed"},
+		{"-t medium", 2, "usage", "passed"},
+		{"-c ./pf", 2, "usage", "passed"},
+	} {
+		report, _, status := freebsdTest(t, tools, strings.Fields(c.args)...)
+		if status != c.status || !strings.Contains(report, c.want) || strings.Contains(report, c.unwanted) {
+			t.Errorf("%+v: status %d and\n%s", c, status, report)
+		}
 	}
 }

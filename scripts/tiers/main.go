@@ -7,6 +7,7 @@
 //	tiers [-logs DIR] -long         runs those of make test-long
 //	tiers [-logs DIR] PACKAGE...    runs all tests of these packages
 //	tiers -list                     prints the step, package and name of each test
+//	tiers -list-freebsd             prints the tier, package and name of each test for a FreeBSD host
 package main
 
 import (
@@ -23,6 +24,7 @@ func main() {
 	log.SetPrefix("tiers: ")
 	long := flag.Bool("long", false, "run the long tier")
 	list := flag.Bool("list", false, "list the tests of both tiers")
+	listFreeBSD := flag.Bool("list-freebsd", false, "list the tests of both tiers on FreeBSD")
 	logs := flag.String("logs", os.TempDir(), "directory for the logs of failed tests")
 	only := flag.String("exec", "", "as go test's -exec: run the given test binary with only the tests of this `step`")
 	flag.Parse()
@@ -34,6 +36,8 @@ func main() {
 		err = execTests(*only, flag.Args())
 	case *list:
 		err = listTests()
+	case *listFreeBSD:
+		err = listFreeBSDTests(os.Stdout)
 	case flag.NArg() > 0:
 		err = r.runStep(&step{name: "packages", flags: "-p 1", whole: flag.Args()}, nil)
 	case *long:

@@ -51,7 +51,7 @@ func testsOfDirs(dirs ...string) ([]test, error) {
 	}
 	var all []test
 	for _, dir := range dirs {
-		tests, err := readTests(filepath.Dir(goMod), dir)
+		tests, err := readTests(build.Default, filepath.Dir(goMod), dir)
 		if err != nil {
 			return nil, fmt.Errorf("read the tests in %s: %w", dir, err)
 		}
@@ -72,13 +72,13 @@ func goOutput(args ...string) (string, error) {
 
 var testName = regexp.MustCompile(`^(Test|Fuzz|Example)`)
 
-// readTests returns the tests that the package in dir has for this platform. root is the module's directory.
-func readTests(root, dir string) ([]test, error) {
+// readTests returns the tests that the package in dir has for a platform. root is the module's directory.
+func readTests(platform build.Context, root, dir string) ([]test, error) {
 	pkg, err := filepath.Rel(root, dir)
 	if err != nil {
 		return nil, err
 	}
-	graph, err := readCalls(dir)
+	graph, err := readCalls(platform, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -97,8 +97,8 @@ func readTests(root, dir string) ([]test, error) {
 // A callGraph maps each function in a package's test files to those that it calls. Methods are not followed.
 type callGraph map[string][]string
 
-func readCalls(dir string) (callGraph, error) {
-	pkg, err := build.ImportDir(dir, 0)
+func readCalls(platform build.Context, dir string) (callGraph, error) {
+	pkg, err := platform.ImportDir(dir, 0)
 	if err != nil {
 		return nil, err
 	}

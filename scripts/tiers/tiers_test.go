@@ -3,6 +3,7 @@
 package main
 
 import (
+	"go/build"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -33,7 +34,7 @@ func inner(t *testing.T)      { testutil.Slow(t, "") }
 		{pkg: ".", name: "TestHelped", slow: true},
 		{pkg: ".", name: "TestPlain"},
 	}
-	if got, err := readTests(dir, dir); err != nil || !slices.Equal(got, want) {
+	if got, err := readTests(build.Default, dir, dir); err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
 	}
 }
