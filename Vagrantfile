@@ -4,8 +4,8 @@
 #
 #   vagrant up                            # ready when it returns
 #   vagrant ssh -c 'sudo satl service ls'
-#   vagrant ssh-config >.vagrant/ssh
-#   SSH="ssh -F .vagrant/ssh" scripts/freebsd-test -D -H default
+#   vagrant ssh -c 'sudo make -C /satld demo'
+#   vagrant provision --provision-with test        # or test-long
 #   vagrant rsync; vagrant provision      # copy this tree again and install its package
 #
 # SATLD_BOX selects another box; SATLD_MEMORY (MiB) and SATLD_CPUS set its size.
@@ -25,4 +25,15 @@ Vagrant.configure("2") do |config|
   config.vm.provider("vmware_desktop") { |v| v.vmx["memsize"], v.vmx["numvcpus"] = memory.to_s, cpus.to_s }
 
   config.vm.provision "shell", path: "packaging/freebsd/guest-setup"
+  ["test", "test-long"].each do |target|
+    config.vm.provision target, type: "shell", run: "never", inline: "make -C /satld #{target} FREEBSD_FLAGS=-D"
+  end
+
+  # Resource limits need a boot after guest-setup. The provisioner's reboot option does not support FreeBSD.
+  config.trigger.after :up do |trigger|
+    trigger.ruby do |_env, machine|
+      has_limits = machine.communicate.test("sysctl -n kern.racct.enable | grep -qx 1")
+      machine.action(:reload, provision_enabled: false, provision_ignore_sentinel: false) unless has_limits
+    end
+  end
 end

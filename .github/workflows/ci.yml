@@ -85,18 +85,22 @@ jobs:
 
   freebsd:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 240
     strategy:
       fail-fast: false
       matrix:
         release: ["14.4", "15.1"] # packages are built for supported releases only
+        target: [test, test-long]
     steps:
       - uses: actions/checkout@v4
       - uses: vmactions/freebsd-vm@v1
         with:
           release: ${{ matrix.release }}
           usesh: true
+          cache-after-prepare: true # boots again after prepare, which resource limits need
+          prepare: echo 'kern.racct.enable="1"' >>/boot/loader.conf
           run: |
             set -e
+            sysctl kern.racct.enable | grep ': 1$' # or the tests of limits would be skipped
             env SATLD_TREE="$PWD" sh packaging/freebsd/guest-setup
-            sh scripts/freebsd-test -D
+            make ${{ matrix.target }} FREEBSD_FLAGS=-D

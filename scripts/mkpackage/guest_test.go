@@ -46,3 +46,18 @@ func TestABI(t *testing.T) {
 		}
 	}
 }
+
+// Without racct, which only a boot turns on, the tests of limits are skipped.
+func TestGuestsRunBothTiersWithLimits(t *testing.T) {
+	for file, parts := range map[string][]string{
+		"Vagrantfile":                   {`["test", "test-long"]`, "action(:reload"},
+		".github/workflows/ci.yml":      {"[test, test-long]", "cache-after-prepare: true", `kern.racct.enable="1"`},
+		"packaging/freebsd/guest-setup": {"for tool in go ", `kern.racct.enable="1"`},
+	} {
+		for _, part := range parts {
+			if !strings.Contains(read(t, "../../"+file), part) {
+				t.Errorf("%s lacks %s", file, part)
+			}
+		}
+	}
+}
