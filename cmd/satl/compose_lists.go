@@ -45,11 +45,14 @@ func newComposeList(docker command.Cli) *cobra.Command {
 		}
 		rows, table := []projectRow{}, [][]string{{"NAME", "STATUS", "CONFIG FILES"}}
 		for _, p := range projects {
+			if !filter.Value().Match("name", p.Name) {
+				continue
+			}
 			status, err := p.Status(cmd.Context(), *all)
 			if err != nil {
 				return err
 			}
-			if status == "" || !filter.Value().Match("name", p.Name) {
+			if status == "" {
 				continue
 			}
 			files, err := deployedFiles(cmd.Context(), docker, p.Name)

@@ -39,7 +39,7 @@ func (p Project) Replicas(ctx context.Context) ([]Task, error) {
 	if err != nil {
 		return nil, err
 	}
-	tasks, err := p.Tasks(ctx)
+	tasks, err := p.tasksOf(ctx, services)
 	if err != nil {
 		return nil, err
 	}

@@ -77,10 +77,17 @@ func (p Project) allTasks(ctx context.Context) ([]swarm.Task, error) {
 }
 
 // Tasks returns the tasks of the selected services, by service and replica, and then newest first.
-func (p Project) Tasks(ctx context.Context) (tasks []Task, _ error) {
+func (p Project) Tasks(ctx context.Context) ([]Task, error) {
 	services, err := p.Services(ctx)
-	if len(services) == 0 {
+	if err != nil {
 		return nil, err
+	}
+	return p.tasksOf(ctx, services)
+}
+
+func (p Project) tasksOf(ctx context.Context, services []swarm.Service) (tasks []Task, _ error) {
+	if len(services) == 0 {
+		return nil, nil
 	}
 	all, err := p.allTasks(ctx)
 	for _, t := range all {
