@@ -7,6 +7,7 @@ import (
 
 	"github.com/robfig/cron/v3"
 
+	"satld/internal/crontab"
 	"satld/internal/jobrun"
 	"satld/internal/revision"
 )
@@ -19,7 +20,7 @@ const (
 )
 
 // ParseSchedule parses the value of LabelSchedule. The syntax is in docs/reference/jobs.md.
-func ParseSchedule(text string) (cron.Schedule, error) { return jobrun.ParseSchedule(text) }
+func ParseSchedule(text string) (cron.Schedule, error) { return crontab.Parse(text) }
 
 // planSchedule starts the next run of a job when it is due, and the last one has ended.
 func (j jobPlanner) planSchedule() (changes []Change, next time.Time) {

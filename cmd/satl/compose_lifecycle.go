@@ -20,6 +20,7 @@ import (
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/lifecycle"
+	"satld/internal/crontab"
 	"satld/internal/depends"
 	"satld/internal/loop"
 	"satld/internal/progress"
@@ -152,7 +153,7 @@ func deployedServices(ctx context.Context, docker command.Cli, stack string, nam
 // withoutOneTime leaves out jobs without a schedule and services that have completed, which a change would run again.
 func withoutOneTime(ctx context.Context, docker command.Cli, services []swarm.Service) (lasting []swarm.Service, _ error) {
 	for _, s := range services {
-		once := s.JobStatus != nil && s.Spec.Labels[labelSchedule] == ""
+		once := s.JobStatus != nil && s.Spec.Labels[crontab.Label] == ""
 		if s.JobStatus == nil && progress.RestartCondition(s) != swarm.RestartPolicyConditionAny {
 			all, err := docker.Client().TaskList(ctx, swarm.TaskListOptions{Filters: filters.NewArgs(filters.Arg("service", s.ID))})
 			if err != nil {

@@ -16,6 +16,7 @@ import (
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/lifecycle"
+	"satld/internal/crontab"
 	"satld/internal/progress"
 )
 
@@ -83,7 +84,7 @@ func staysExited(t lifecycle.Task) bool {
 		return false
 	case isStopped(s.Spec):
 		return true
-	case s.Spec.Labels[labelSchedule] != "":
+	case s.Spec.Labels[crontab.Label] != "":
 		return false
 	case t.Status.State == swarm.TaskStateComplete:
 		return s.JobStatus != nil || progress.RestartCondition(s) != swarm.RestartPolicyConditionAny

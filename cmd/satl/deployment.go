@@ -18,9 +18,6 @@ import (
 	"satld/cmd/satl/internal/deploy"
 )
 
-// labelSchedule is the service label of a cron job.
-const labelSchedule = "satl.schedule"
-
 // deployFlags are the flags that `stack deploy` and `compose up` share.
 type deployFlags struct {
 	cmd     *cobra.Command

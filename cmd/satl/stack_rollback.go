@@ -19,10 +19,8 @@ import (
 	"satld/api/satl"
 	"satld/cmd/satl/internal/deploy"
 	"satld/internal/loop"
+	"satld/internal/progress"
 )
-
-// drainLimit is how long added services outlast the stopping tasks that may use them. Those of a lost node never end.
-const drainLimit = time.Minute
 
 // newStackRollback returns `rollback` for a stack or project.
 func newStackRollback(docker command.Cli) *cobra.Command {
@@ -205,7 +203,7 @@ func (b stackRollback) current(ctx context.Context, begun satl.StackRolledBack) 
 // awaitDrained waits until the replaced tasks have finished their requests.
 func (b stackRollback) awaitDrained(ctx context.Context) error {
 	stopping := func(t swarm.Task) bool { return t.DesiredState == swarm.TaskStateShutdown && mayRun(t) }
-	for start := time.Now(); time.Since(start) < drainLimit; {
+	for start := time.Now(); time.Since(start) < progress.DrainLimit; {
 		tasks, err := b.docker.Client().TaskList(ctx, swarm.TaskListOptions{Filters: deploy.Filter(b.stack)})
 		if err != nil || !slices.ContainsFunc(tasks, stopping) {
 			return err

@@ -3,20 +3,18 @@
 package jobrun
 
 import (
-	"errors"
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/robfig/cron/v3"
 
+	"satld/internal/crontab"
 	"satld/internal/loop"
 )
 
 const (
-	// LabelSchedule is the label of a job that runs repeatedly. See ParseSchedule.
-	LabelSchedule = "satl.schedule"
+	// LabelSchedule is the label of a job that runs repeatedly. See crontab.Parse.
+	LabelSchedule = crontab.Label
 	// LabelMissed is the label of such a job that says what happens to a run that could
 	// not begin in time: "run" (the default) or "skip".
 	LabelMissed = "satl.schedule.missed"
@@ -24,27 +22,6 @@ const (
 
 // skipAfter is how late a run may begin in a job that skips missed runs.
 const skipAfter = time.Minute
-
-// ParseSchedule parses a schedule: five fields as in crontab(5), or @hourly, @daily, @weekly,
-// @monthly, @yearly or "@every 6h". Times are in UTC, so that every leader reads them alike,
-// unless the schedule begins with a time zone: "CRON_TZ=Europe/Berlin 0 3 * * *".
-func ParseSchedule(text string) (cron.Schedule, error) {
-	zone, rest := "CRON_TZ=UTC", strings.TrimSpace(text)
-	if strings.HasPrefix(rest, "CRON_TZ=") || strings.HasPrefix(rest, "TZ=") {
-		var ok bool
-		if zone, rest, ok = strings.Cut(rest, " "); !ok { // the parser would panic
-			return nil, errors.New("has a time zone only")
-		}
-	}
-	schedule, err := cron.ParseStandard(zone + " " + strings.TrimSpace(rest))
-	if err != nil {
-		return nil, err
-	}
-	if every, ok := schedule.(cron.ConstantDelaySchedule); ok && every.Delay < time.Minute {
-		return nil, fmt.Errorf("must not run more often than once a minute, not every %v", every.Delay)
-	}
-	return schedule, nil
-}
 
 // Scheduled reports whether a job has a schedule.
 func Scheduled(spec *api.ServiceSpec) bool { return spec.Annotations.Labels[LabelSchedule] != "" }
@@ -61,7 +38,7 @@ func scheduleOf(job *api.Service, now time.Time) (cron.Schedule, time.Time) {
 	if job.JobStatus == nil || !Scheduled(&job.Spec) {
 		return nil, time.Time{}
 	}
-	schedule, err := ParseSchedule(job.Spec.Annotations.Labels[LabelSchedule])
+	schedule, err := crontab.Parse(job.Spec.Annotations.Labels[LabelSchedule])
 	if err != nil { // the API refuses it
 		return nil, time.Time{}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/internal/crontab"
 )
 
 // judgeJob is judge for a job.
@@ -53,7 +54,7 @@ func (s Sight) judgeJob() Outcome {
 // if each run lasts until the next is due, the current one never has ended.
 func (s Sight) awaitedRun() uint64 {
 	run := s.Service.JobStatus.JobIteration.Index
-	if s.Before != nil || s.Service.Spec.Labels[labelSchedule] == "" {
+	if s.Before != nil || s.Service.Spec.Labels[crontab.Label] == "" {
 		return run
 	}
 	for _, t := range s.Tasks {
@@ -66,7 +67,7 @@ func (s Sight) awaitedRun() uint64 {
 
 // judgeKeptJob returns the outcome of a job that the deploy did not start, and whose last run is not its concern.
 func (s Sight) judgeKeptJob() (_ Outcome, ok bool) {
-	schedule, update := s.Service.Spec.Labels[labelSchedule], UpdateOf(&s.Service)
+	schedule, update := s.Service.Spec.Labels[crontab.Label], UpdateOf(&s.Service)
 	switch {
 	case s.Before == nil && update.CompletedAt == nil: // else the preset has skipped its first run
 		return Outcome{}, false

@@ -25,8 +25,8 @@ const defaultMonitor = 5 * time.Second
 // closed port much earlier, but without a probe nothing tells a wrong port from a slow start.
 const portWait = 10 * time.Minute
 
-// labelSchedule is the service label of a cron job.
-const labelSchedule = "satl.schedule"
+// DrainLimit is how long a rollback keeps added services for the stopping tasks that may use them. Those of a lost node never end.
+const DrainLimit = time.Minute
 
 // Patience is how long a service may show what is normal during a start, or is left of its earlier version.
 const Patience = 10 * time.Second

@@ -10,6 +10,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/internal/crontab"
 	"satld/internal/preset"
 	"satld/internal/reason"
 )
@@ -46,7 +47,7 @@ func TestOutcomes(t *testing.T) {
 			s.Service.JobStatus = &swarm.JobStatus{JobIteration: swarm.Version{Index: run}}
 		}
 	}
-	cron := func(s *Sight) { s.Service.Spec.Labels = map[string]string{labelSchedule: "@daily"} }
+	cron := func(s *Sight) { s.Service.Spec.Labels = map[string]string{crontab.Label: "@daily"} }
 	problem := func(kind satl.ProblemKind) func(*Sight) {
 		return func(s *Sight) { s.Diagnosis.State, s.Diagnosis.Problem = satl.Degraded, &satl.Problem{Kind: kind} }
 	}

@@ -7,14 +7,15 @@ package stopmark
 import (
 	"maps"
 	"slices"
+
+	"satld/internal/crontab"
 )
 
 const (
 	noNode = "node.id==stopped"
 	never  = "0 0 30 2 *"
 
-	labelSchedule = "satl.schedule"
-	labelSaved    = "satl.stack.stopped-schedule"
+	labelSaved = "satl.stack.stopped-schedule"
 )
 
 // StopGlobal returns constraints that no node meets.
@@ -33,15 +34,15 @@ func StartGlobal(constraints []string) (before []string) {
 // StopCron returns the labels of a cron job with a schedule that is never due.
 func StopCron(labels map[string]string) map[string]string {
 	labels = StartCron(labels)
-	labels[labelSaved], labels[labelSchedule] = labels[labelSchedule], never
+	labels[labelSaved], labels[crontab.Label] = labels[crontab.Label], never
 	return labels
 }
 
 // StartCron returns the labels from before StopCron. A schedule that was set since then stays.
 func StartCron(labels map[string]string) map[string]string {
 	labels = maps.Clone(labels)
-	if labels[labelSaved] != "" && labels[labelSchedule] == never {
-		labels[labelSchedule] = labels[labelSaved]
+	if labels[labelSaved] != "" && labels[crontab.Label] == never {
+		labels[crontab.Label] = labels[labelSaved]
 	}
 	delete(labels, labelSaved)
 	return labels

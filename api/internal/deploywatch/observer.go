@@ -26,8 +26,6 @@ import (
 const (
 	// takeOverTime is how long a new leader watches a deploy before it lets it expire. After a reboot, all services are starting.
 	takeOverTime = time.Minute
-	// drainLimit is how long added services outlast the stopping tasks that may use them. Those of a lost node never end.
-	drainLimit = time.Minute
 )
 
 // observer makes the reports of one deploy. What it remembers only delays a result, so a new leader can begin without it.
@@ -111,7 +109,7 @@ func (o *observer) judgeRollback(tx store.ReadTx, r *stacks.Release) satl.Deploy
 	}
 	o.returned = cmp.Or(o.returned, time.Now())
 	for _, m := range r.Services {
-		if time.Since(o.returned) < drainLimit && slices.ContainsFunc(storepeek.TasksOf(tx, m.ID), stopping) {
+		if time.Since(o.returned) < progress.DrainLimit && slices.ContainsFunc(storepeek.TasksOf(tx, m.ID), stopping) {
 			return satl.ResultPending
 		}
 	}

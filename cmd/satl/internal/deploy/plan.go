@@ -26,7 +26,6 @@ import (
 	"github.com/docker/docker/client"
 
 	"satld/api/satl"
-	"satld/internal/depends"
 	"satld/internal/escape"
 )
 
@@ -86,7 +85,6 @@ type Plan struct {
 	daemon   Daemon
 	name     string
 	path     string
-	graph    depends.Graph
 	orphans  []swarm.Service
 	networks []network.CreateRequest // those that are missing
 

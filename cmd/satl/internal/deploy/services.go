@@ -72,10 +72,11 @@ func (p *Plan) setServices(services []*Service) {
 	for _, s := range services {
 		labels[s.Name] = s.declared.Labels
 	}
-	p.graph, p.Services = depends.NewGraph(p.name, labels), services
-	p.Services = p.named(p.graph.StartOrder()...)
+	graph := depends.NewGraph(p.name, labels)
+	p.Services = services
+	p.Services = p.named(graph.StartOrder()...)
 	for _, s := range services {
-		s.After = p.graph[s.Name]
+		s.After = graph[s.Name]
 		for _, d := range s.After {
 			if d.Condition == depends.Completed {
 				p.named(d.Name)[0].OneOff = true
