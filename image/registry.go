@@ -39,6 +39,7 @@ func registryError(ctx context.Context, named reference.Named, err error) error 
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+	err = registries.WithRealURLs(err)
 	var answer *transport.Error
 	var network *net.OpError // not net.Error, which every errno implements, ENOSPC included
 	var request *url.Error

@@ -55,6 +55,26 @@ func AsInvalid(err error) error { return classed{errdefs.ErrInvalidArgument, err
 // AsUnavailable marks err as the failure of another server, such as a registry.
 func AsUnavailable(err error) error { return classed{errdefs.ErrUnavailable, err} }
 
+// reworded gives an error another text, and keeps its chain.
+type reworded struct {
+	text string
+	err  error
+}
+
+func (r reworded) Error() string { return r.text }
+func (r reworded) Unwrap() error { return r.err }
+
+// Reword returns an error, which may be nil, with its text changed by edit.
+func Reword(err error, edit func(string) string) error {
+	if err == nil {
+		return nil
+	}
+	if text := edit(err.Error()); text != err.Error() {
+		return reworded{text, err}
+	}
+	return err
+}
+
 // grpcPrefix is what gRPC puts before the text of an error, at its beginning or within it.
 var grpcPrefix = regexp.MustCompile(`rpc error: code = [\w()]+ desc = `)
 

@@ -12,6 +12,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"satld/internal/fault"
 )
 
 var errReferral = errors.New("refusing to follow")
@@ -70,6 +72,7 @@ type aliasing struct {
 
 var (
 	realmParameter = regexp.MustCompile(`(?i)\brealm="(https?://[^"]+)"`)
+	httpsOrigin    = regexp.MustCompile(`https://[\w.-]+(:\d+)?`)
 	// aliasHost has the host, the scheme, "6" for an IPv6 address with dashes for its colons, and the port.
 	aliasHost = regexp.MustCompile(`^(.+)\.(https?)(6?)\.invalid(:\d+)?$`)
 )
@@ -116,16 +119,37 @@ func alias(u url.URL) string {
 	return u.String()
 }
 
-func withoutAlias(req *http.Request) *http.Request {
-	m := aliasHost.FindStringSubmatch(req.URL.Host)
+// unalias returns the real scheme and HOST[:PORT] for the host of an alias.
+func unalias(name string) (scheme, host string, ok bool) {
+	m := aliasHost.FindStringSubmatch(name)
 	if m == nil {
-		return req
+		return "", "", false
 	}
 	host, scheme, ipv6, port := m[1], m[2], m[3] != "", m[4]
 	if ipv6 {
 		host = "[" + strings.ReplaceAll(host, "-", ":") + "]"
 	}
+	return scheme, host + port, true
+}
+
+func withoutAlias(req *http.Request) *http.Request {
+	scheme, host, ok := unalias(req.URL.Host)
+	if !ok {
+		return req
+	}
 	req = req.Clone(req.Context())
-	req.URL.Scheme, req.URL.Host, req.Host = scheme, host+port, host+port
+	req.URL.Scheme, req.URL.Host, req.Host = scheme, host, host
 	return req
+}
+
+// WithRealURLs takes the aliases out of the text of an error of go-containerregistry. The error may be nil.
+func WithRealURLs(err error) error {
+	return fault.Reword(err, func(text string) string { return httpsOrigin.ReplaceAllStringFunc(text, realOrigin) })
+}
+
+func realOrigin(origin string) string {
+	if scheme, host, ok := unalias(strings.TrimPrefix(origin, "https://")); ok {
+		return scheme + "://" + host
+	}
+	return origin
 }

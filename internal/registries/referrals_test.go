@@ -95,7 +95,7 @@ func TestReferrals(t *testing.T) {
 			}
 			image := withoutScheme(c.front) + "/web:1"
 			ref := must(client.Reference(t.Context(), must(reference.ParseNormalizedNamed(image))))
-			pushErr := remote.Write(ref, img, client.Options(t.Context(), ref, me)...)
+			pushErr := WithRealURLs(remote.Write(ref, img, client.Options(t.Context(), ref, me)...))
 			pullErr := read(t, client, image, func(s Source) error {
 				body := must(s.Blob(t.Context(), must(img.Manifest()).Layers[0], func(time.Duration) { t.Error("the download is retried") }))
 				defer body.Close()
@@ -108,6 +108,9 @@ func TestReferrals(t *testing.T) {
 			for _, err := range []error{pushErr, pullErr} {
 				if (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
 					t.Errorf("got %v, want the refusal %q", err, c.refusal)
+				}
+				if err != nil && (strings.Contains(err.Error(), ".invalid") || !strings.Contains(err.Error(), c.tokens)) {
+					t.Errorf("the error lacks the real URL: %v", err)
 				}
 			}
 			if n := servers.referred.Load(); c.refusal != "" && n > 0 {

@@ -45,14 +45,14 @@ func (c *Client) Read(ctx context.Context, named reference.Named, login credenti
 	}
 	if reference.Domain(named) == hub {
 		for _, m := range c.cfg.Mirrors {
-			err := from(m.host, credentials.Registry{})
+			err := WithRealURLs(from(m.host, credentials.Registry{}))
 			if err == nil || ctx.Err() != nil {
 				return err
 			}
 			log.Warn("mirror did not send image", "mirror", m.String(), "image", reference.FamiliarString(named), "err", err)
 		}
 	}
-	return from(reference.Domain(named), login)
+	return WithRealURLs(from(reference.Domain(named), login))
 }
 
 // authenticate returns a transport that adds the registry's token to requests, and renews it.
@@ -90,7 +90,7 @@ func (c *Client) Login(ctx context.Context, server string, login credentials.Reg
 	if err != nil {
 		return fault.Invalid("invalid registry address %q: %v", server, err)
 	}
-	err = c.ping(ctx, registry, login)
+	err = WithRealURLs(c.ping(ctx, registry, login))
 	var refused *transport.Error
 	switch {
 	case err == nil:
