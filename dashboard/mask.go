@@ -13,6 +13,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
+	"satld/internal/program"
 	"satld/api/satl"
 	"satld/internal/escape"
 )
@@ -24,7 +25,7 @@ const (
 	// pieceLength is the length from which parts of a value are masked too, because quotes are cut off and
 	// split into lines.
 	pieceLength = 12
-	masked      = "[masked]"
+	masked      = program.Masked
 	// maskLifetime only bounds the memory: a mask is valid until its service changes.
 	maskLifetime = 10 * time.Minute
 )
@@ -101,18 +102,17 @@ func (m mask) addProgram(argv []string) {
 		return
 	}
 	name := strings.TrimSpace(argv[0])
-	end := strings.IndexAny(name, "= \t\n")
-	if end < 0 {
+	head, rest := program.Split(name)
+	if rest == "" {
 		return
 	}
-	rest := strings.TrimSpace(name[end+1:])
 	if len(rest) < shortestValue {
 		rest = name
 	}
 	quoted := strconv.Quote(rest) // as runc prints it
 	m.add(rest)
 	m.add(quoted[1 : len(quoted)-1])
-	if name[end] == '=' { // a diagnosis takes the first word for the program
+	if strings.HasSuffix(head, "=") { // nodes up to 0.5.0 report the first word as the program
 		m.add(strings.Fields(name)[0])
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
+	"satld/internal/program"
 	"satld/executor/internal/record"
 	"satld/healthcheck"
 	"satld/internal/fault"
@@ -220,6 +221,9 @@ func (s *supervisor) createInRuntime(ctx context.Context, rec Record, root, netn
 		return 0, err
 	}
 	if pid, err = s.runtime.Create(ctx, spec); err != nil {
+if rec.TaskID != "" { // its error goes to incidents, notifications and the log
+err = program.Mask(err, rec.Args)
+}
 		return 0, err
 	}
 	if s.jailFirst && !rec.Host {

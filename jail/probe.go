@@ -7,6 +7,7 @@ import (
 	"io"
 	"sync"
 
+	"satld/internal/program"
 	"satld/internal/fault"
 	"satld/internal/loop"
 	"satld/jail/internal/oci"
@@ -45,7 +46,8 @@ func (ps *probes) RunProbe(kill context.Context, id string, argv []string, out i
 	if started == nil {
 		started = func() {}
 	}
-	return ps.runner.Run(kill, id, argv, out, started)
+	code, err := ps.runner.Run(kill, id, argv, out, started)
+return code, program.Mask(err, argv)
 }
 
 // add registers a probe. abort cancels the returned context and waits for remove.

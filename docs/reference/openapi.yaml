@@ -1659,13 +1659,14 @@ components:
         DefectKind classifies a Defect. The list says what the defect's detail is.
 
         - `unsplit`: the program's name includes its arguments
+        - `assignment`: NAME=VALUE is in the place of the program
         - `not-executable`: the mode
         - `no-interpreter`: its path
         - `no-loader`: its path
         - `no-library`: its name
         - `other-processor`: which
         - `other-system`: which
-      enum: [missing, unsplit, not-a-file, not-executable, crlf, byte-order-mark, no-interpreter, no-loader, no-library, other-processor, other-system, unknown-format]
+      enum: [missing, unsplit, assignment, not-a-file, not-executable, crlf, byte-order-mark, no-interpreter, no-loader, no-library, other-processor, other-system, unknown-format]
     Deliveries:
       type: object
       description: Deliveries has the outcome of the last calls. It is the response of POST /satl/v1/notifications/test.

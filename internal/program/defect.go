@@ -13,6 +13,7 @@ type Kind string
 const (
 	Missing        Kind = "missing"
 	Unsplit        Kind = "unsplit" // the program's name includes its arguments
+	Assignment Kind = "assignment" // NAME=VALUE is in the place of the program
 	NotAFile       Kind = "not-a-file"
 	NotExecutable  Kind = "not-executable" // the mode
 	CRLF           Kind = "crlf"
@@ -40,6 +41,8 @@ func (d Defect) Explain() (cause, remedy string) {
 		format, remedy = "%[1]s is not in the image", "Correct the command or the PATH, or install the program in the image."
 	case Unsplit:
 		format, remedy = "%[1]s and its arguments are given as one word", "Give each argument separately, or let a shell run the command."
+	case Assignment:
+format, remedy = "%[1]s is given as the program", "Set the variable in the environment, or let a shell run the command."
 	case NotAFile:
 		format, remedy = "%[1]s is not a regular file", "Check the path, and what is copied or mounted there."
 	case NotExecutable:

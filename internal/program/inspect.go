@@ -54,12 +54,14 @@ func (c Container) Inspect(f Failure) *Defect {
 
 func (c Container) find(f Failure) *Defect {
 	if d := c.check(f.Argv[0], f, 0); d != nil {
-		switch words := strings.Fields(f.Argv[0]); {
+		switch head, rest := Split(f.Argv[0]); {
 		case d.Kind != Missing:
 		case !f.notRun(): // it has run, and was removed since
 			return nil
-		case len(words) > 1:
-			return &Defect{Kind: Unsplit, Program: words[0]}
+		case strings.HasSuffix(head, "="):
+			return &Defect{Kind: Assignment, Program: head + Masked}
+		case rest != "":
+			return &Defect{Kind: Unsplit, Program: strings.TrimSpace(head)}
 		}
 		return d
 	}

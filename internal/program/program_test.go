@@ -86,6 +86,8 @@ func TestInspect(t *testing.T) {
 		{argv: []string{"nginx"}, code: -1, want: "nginx is not in the image"},
 		{argv: []string{"data"}, want: "data is not executable (mode 0644)"},
 		{argv: []string{"/srv"}, want: "/srv is not a regular file"},
+		{argv: []string{"PGPASSWORD=hunter2", "pg_dump"}, code: -1, want: "PGPASSWORD=[masked] is given as the program"},
+		{argv: []string{"PGPASSWORD=hunter2 pg_dump"}, code: -1, want: "PGPASSWORD=[masked] is given as the program"},
 		{argv: []string{"redis-cli -a hunter2"}, code: -1, want: "redis-cli and its arguments are given as one word"},
 		{argv: []string{"wget"}, code: 127, output: "wget: error while loading shared libraries: libz.so.1: cannot open shared object file", want: "a program needs the library libz.so.1, which is not found"},
 
