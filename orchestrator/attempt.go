@@ -9,9 +9,11 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/condition"
+	"satld/internal/restart"
+	"satld/internal/taskstate"
 )
 
-// An attempt is a task of a job or a migration that was told to start. This file has what may cut it short.
+// An attempt is a task of a job or a migration that was told to start. This file has what may cut it short, and what follows.
 
 // planAttempt calls interrupt if an attempt has lost its volume, or has reached the deadline of a drain. It waits for
 // one whose node is down: the task may well be running, and a second one would repeat its work.
@@ -34,6 +36,19 @@ func (s *snapshot) planAttempt(t *api.Task, interrupt func(t *api.Task, why stri
 		return []Change{markDraining(t, s.now)}, time.Time{}
 	}
 	return nil, end
+}
+
+// endAttempt returns a stopped copy of an attempt, and reports whether another one may follow. interruption is "" if it
+// has ended by itself.
+func (s *snapshot) endAttempt(t *api.Task, interruption string) (old *api.Task, repeats bool) {
+	old, repeats = stop(t, s.now), !s.isFinal(t) && restart.PolicyOf(t).Allows(false)
+	taskstate.Update(old, func(state *taskstate.State) {
+		state.Job.Interruption = interruption
+		if !repeats {
+			state.Restart.End = taskstate.NeverRestarted
+		}
+	})
+	return old, repeats
 }
 
 // forcedOut reports whether a forced update has followed an attempt. In a stack, no other update stops it.

@@ -64,21 +64,15 @@ func (j jobPlanner) timeOut(t *api.Task) []Change {
 // fail ends an attempt, and creates the next one in the same change if the restart policy allows that.
 // interruption is "" for a task that has failed by itself.
 func (j jobPlanner) fail(t *api.Task, interruption string) []Change {
-	old, key := stop(t, j.now), jobrun.KeyOf(j.Service, t)
-	if interruption != "" {
-		taskstate.Update(old, func(state *taskstate.State) { state.Job.Interruption = interruption })
-	}
+	old, repeats := j.endAttempt(t, interruption)
+	key := jobrun.KeyOf(j.Service, t)
 	change := Change{Reason: "job's attempt has failed", Update: []*api.Task{old}}
 	wanted := jobrun.Current(j.Service, t) && !jobrun.Closed(j.Service)
-	if !wanted || !j.usable(key) {
+	if !repeats || !wanted || !j.usable(key) {
 		return []Change{change}
 	}
 	policy, used := restart.PolicyOf(t), j.tallyOf(t)
 	used.Count = max(used.Count, j.run.Slots[key].Retries)
-	if !policy.Allows(false) {
-		taskstate.Update(old, func(state *taskstate.State) { state.Restart.End = endOf(policy, t) })
-		return []Change{change}
-	}
 	if interruption == "" { // as in a service, only its own failures spend the budget
 		if used.Exhausted(policy, j.now) {
 			exhaust(&change, old, policy)

@@ -111,26 +111,14 @@ func (m migrationPlanner) planTask(t *api.Task) (changes []Change, next time.Tim
 
 // interrupt ends an attempt, and repeats it if its restart policy allows that. why is "" if it has ended by itself.
 func (m migrationPlanner) interrupt(t *api.Task, why string) []Change {
-	change := Change{Reason: "migration's attempt has ended"}
-	if m.isFinal(t) || !restart.PolicyOf(t).Allows(false) {
-		change.Update = []*api.Task{m.giveUp(t, why)}
-		return []Change{change}
+	old, repeats := m.endAttempt(t, why)
+	change, r := Change{Reason: "migration's attempt has ended", Update: []*api.Task{old}}, restartPlanner(m)
+	if repeats {
+		r.addSuccessor(&change, m.slotOf(t), old, r.used(t), m.now)
+	} else {
+		r.chargeCurrentSpec(old) // its slot stays empty until the next deploy
 	}
-	old, r := stop(t, m.now), restartPlanner(m)
-	taskstate.Update(old, func(state *taskstate.State) { state.Job.Interruption = why })
-	change.Update = []*api.Task{old}
-	r.addSuccessor(&change, m.slotOf(t), old, r.used(t), m.now)
 	return []Change{change}
-}
-
-// giveUp returns a stopped copy of a task, whose slot stays empty until the next deploy.
-func (m migrationPlanner) giveUp(t *api.Task, why string) *api.Task {
-	t = stop(t, m.now)
-	taskstate.Update(t, func(state *taskstate.State) {
-		state.Job.Interruption, state.Restart.End = why, taskstate.NeverRestarted
-	})
-	restartPlanner(m).chargeCurrentSpec(t)
-	return t
 }
 
 // AbandonMigration lets the running tasks of a migration finish, and keeps others from starting until the next deploy,
@@ -147,10 +135,10 @@ func AbandonMigration(tx store.Tx, serviceID string, now time.Time) error {
 	var change Change
 	for _, t := range findLive(v.Tasks) {
 		if jobrun.Waits(t) {
-			t = m.giveUp(t, "its deploy was rolled back")
-		} else {
-			t = taskstate.With(t, func(state *taskstate.State) { state.Restart.End = taskstate.NeverRestarted })
+			t, _ = m.endAttempt(t, "its deploy was rolled back")
+			restartPlanner(m).chargeCurrentSpec(t)
 		}
+		t = taskstate.With(t, func(state *taskstate.State) { state.Restart.End = taskstate.NeverRestarted })
 		change.Update = append(change.Update, t)
 	}
 	return change.apply(tx, v)
