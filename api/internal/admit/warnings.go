@@ -63,7 +63,7 @@ func startWarning(spec *swarm.ServiceSpec, probe healthcheck.Settings) string {
 		return ""
 	}
 	return fmt.Sprintf("service %s: a task is replaced unless it passes within %v of its start, although Docker would allow %v: "+
-		"use --health-start-period %[3]v, or --preset production", spec.Name, time.Duration(probe.Retries)*probe.StartInterval, healthcheck.Sustained(probe))
+		"use --health-start-period %[3]v (healthcheck.start_period in a file), or --preset production", spec.Name, time.Duration(probe.Retries)*probe.StartInterval, healthcheck.Sustained(probe))
 }
 
 // resourceWarning warns if a service reserves generic resources. Nodes offer none, so that the
@@ -141,8 +141,9 @@ func monitorWarning(service, kind string, c *swarm.UpdateConfig, probe healthche
 		return ""
 	}
 	return fmt.Sprintf("service %s: %s monitor %v is shorter than the %v that its probe needs to fail "+
-		"(start period %v + %d x interval %v): a bad %s may complete before its tasks turn unhealthy; use --%s-monitor %v or more",
-		service, kind, monitor, needed, probe.StartPeriod, failures, probe.Interval, kind, kind, needed)
+		"(start period %v + %d x interval %v): a bad %s may complete before its tasks turn unhealthy; "+
+		"use --%s-monitor %v or more (deploy.%s_config.monitor in a file)",
+		service, kind, monitor, needed, probe.StartPeriod, failures, probe.Interval, kind, kind, needed, kind)
 }
 
 // windowWarning warns if failures leave the window of a restart budget before they
