@@ -3,6 +3,7 @@
 package main
 
 import (
+	"maps"
 	"cmp"
 	"context"
 	"slices"
@@ -78,15 +79,33 @@ func withNewTasks(replicas map[string]uint64) func(*swarm.ServiceSpec) {
 	}
 }
 
-// replicasOf returns how many replicas the file gives each service. p may be nil.
+// replicasOf returns how many replicas the file gives each service.
 func replicasOf(p *compose.Project) map[string]uint64 {
 	replicas := map[string]uint64{}
-	if p != nil {
-		for _, s := range p.Stack.Services {
-			replicas[s.Name] = *cmp.Or(s.Deploy.Replicas, new(uint64(1)))
-		}
+	for _, s := range p.Stack.Services {
+		replicas[s.Name] = *cmp.Or(s.Deploy.Replicas, new(uint64(1)))
 	}
 	return replicas
+}
+
+// activeReplicas is replicasOf for the named services and those of the active profiles. It returns nil without a valid file.
+func activeReplicas(ctx context.Context, source *compose.Source, names []string) (map[string]uint64, error) {
+	if !source.HasFile() {
+		return nil, nil
+	}
+	active, err := loadQuietly(ctx, source)
+	if err != nil {
+		return nil, err
+	}
+	replicas := replicasOf(active)
+	if slices.ContainsFunc(names, func(name string) bool { return !active.Selects(name) }) {
+		named, err := loadQuietly(ctx, source, names...)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(replicas, replicasOf(named))
+	}
+	return replicas, nil
 }
 
 // newComposeRestart returns `satl compose restart`.
@@ -97,28 +116,27 @@ func newComposeRestart(docker command.Cli, project inProject) *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("detach", "timeout")
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
 		ctx := cmd.Context()
-		var p *compose.Project
-		var err error
-		if source.HasFile() {
-			if p, err = loadQuietly(ctx, source, args...); err != nil {
-				printLine(docker.Err(), "WARNING: the file is not used: %s", err.Error())
-				p = nil
-			}
+		replicas, err := activeReplicas(ctx, source, args)
+		if err != nil {
+			printLine(docker.Err(), "WARNING: the file is not used: %s", err.Error())
+		}
+		inactive := func(s swarm.Service) bool {
+			_, active := replicas[deploy.Key(s.Spec)]
+			return replicas != nil && !active
 		}
 		services, err := deployedServices(ctx, docker, source.Name, args)
 		switch {
 		case err != nil:
 		case len(args) == 0:
-			inactive := func(s swarm.Service) bool { return p != nil && !p.Selects(deploy.Key(s.Spec)) }
 			services, err = withoutRuns(ctx, docker, slices.DeleteFunc(services, inactive))
 		case !*noDeps:
-			services, err = withFollowers(ctx, docker, source.Name, services)
+			services, err = withFollowers(ctx, docker, source.Name, services, inactive)
 		}
 		if err != nil {
 			return err
 		}
 		d := deployment{docker: docker, flags: flags, stack: deploy.Stack{Name: source.Name}}
-		return d.restart(ctx, services, replicasOf(p), timeout)
+		return d.restart(ctx, services, replicas, timeout)
 	})
 	return cmd
 }
@@ -146,8 +164,8 @@ func withoutRuns(ctx context.Context, docker command.Cli, services []swarm.Servi
 	return withoutOneTime(ctx, docker, slices.DeleteFunc(services, wouldRun))
 }
 
-// withFollowers adds the running services that depend on the named ones with restart: true, directly or not.
-func withFollowers(ctx context.Context, docker command.Cli, stack string, named []swarm.Service) ([]swarm.Service, error) {
+// withFollowers adds the active services that depend on the named ones with restart: true, directly or not.
+func withFollowers(ctx context.Context, docker command.Cli, stack string, named []swarm.Service, inactive func(swarm.Service) bool) ([]swarm.Service, error) {
 	all, err := stackServices(ctx, docker, stack)
 	if err != nil {
 		return nil, err
@@ -159,7 +177,7 @@ func withFollowers(ctx context.Context, docker command.Cli, stack string, named 
 	var followers []swarm.Service
 	for _, s := range deploy.NewEdit(newDeployDaemon(docker), stack, all).Services {
 		follows := slices.ContainsFunc(s.After, func(d depends.Dependency) bool { return d.Restart && restarts[d.Name] })
-		if follows && !restarts[s.Name] && !isStopped(s.Before.Spec) {
+		if follows && !restarts[s.Name] && !inactive(*s.Before) {
 			restarts[s.Name], followers = true, append(followers, *s.Before)
 		}
 	}
