@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"satld/internal/priority"
 )
 
 // DefaultTimeout is the default timeout of a command.
@@ -138,6 +140,7 @@ func run(ctx context.Context, c Command) (string, error) {
 	}
 	err := cmd.Start()
 	if err == nil {
+		defer priority.Tool(cmd.Process)()
 		done := make(chan error, 1)
 		go func() { done <- cmd.Wait() }()
 		select {

@@ -3,7 +3,9 @@
 package priority
 
 import (
+	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"strconv"
 
@@ -26,8 +28,32 @@ func Raise() error {
 }
 
 // Lower gives the priority of tasks to a child, which must not have forked yet.
-func Lower(pid int) error {
-	err := unix.Setpriority(unix.PRIO_PROCESS, pid, taskNice())
+func Lower(pid int) error { return setNice(pid, taskNice()) }
+
+var toolTurns = make(turns, 1)
+
+// Tool gives the priority of tasks to a tool that has just started, except during its turns. Call ended when it has ended.
+func Tool(p *os.Process) (ended func()) {
+	high, low := ownNice(), taskNice()
+	if high == low {
+		return func() {}
+	}
+	set := func(nice int) {
+		if errors.Is(p.Signal(unix.Signal(0)), os.ErrProcessDone) { // its pid may be reused
+			return
+		}
+		if err := setNice(p.Pid, nice); err != nil {
+			slog.Warn("cannot change the priority of a tool", "pid", p.Pid, "err", err)
+		}
+	}
+	set(low)
+	ctx, cancel := context.WithCancel(context.Background())
+	go toolTurns.share(ctx, func() { set(high) }, func() { set(low) })
+	return cancel
+}
+
+func setNice(pid, nice int) error {
+	err := unix.Setpriority(unix.PRIO_PROCESS, pid, nice)
 	if errors.Is(err, unix.ESRCH) { // it has ended
 		return nil
 	}

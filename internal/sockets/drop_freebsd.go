@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/bsdsys"
+	"satld/internal/priority"
 )
 
 // dropName is the name under which this program resets connections in a jail, which a process cannot leave again. The
@@ -66,8 +67,10 @@ func DropInJail(ctx context.Context, jail string, conns []Conn) error {
 	cmd := exec.CommandContext(ctx, reexec.Self())
 	// The jail can see the process, so it inherits no environment.
 	cmd.Args, cmd.Stdin, cmd.Env = []string{dropName}, bytes.NewReader(input), []string{"GOGC=off", "GOMAXPROCS=1"}
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("reset connections of jail %s: %w: %s", jail, err, bytes.TrimSpace(out))
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	if err := priority.RunTool(cmd); err != nil {
+		return fmt.Errorf("reset connections of jail %s: %w: %s", jail, err, bytes.TrimSpace(stderr.Bytes()))
 	}
 	return nil
 }

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package priority
+
+import (
+	"context"
+	"time"
+
+	"satld/internal/loop"
+)
+
+// turnLength is how long a tool waits before it asks for a turn, and how long the turn lasts. Most tools end sooner.
+const turnLength = time.Second
+
+// turns lends satld's priority to one slow tool at a time. So busy tasks cannot stall the tools, and the
+// tools take at most one CPU from the tasks. It is a semaphore.
+type turns chan struct{}
+
+// share gives a tool turns until ctx is done.
+func (t turns) share(ctx context.Context, raise, lower func()) {
+	for loop.Sleep(ctx, turnLength) {
+		select {
+		case <-ctx.Done():
+			return
+		case t <- struct{}{}:
+		}
+		raise()
+		if loop.Sleep(ctx, turnLength) {
+			lower()
+		}
+		<-t
+	}
+}
