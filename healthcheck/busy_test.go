@@ -22,6 +22,9 @@ func TestBusyAndPatience(t *testing.T) {
 		if h.Withdrawn != step.withdrawn || (h.ReplaceReason != "") != step.replaced {
 			t.Errorf("result %d: withdrawn %t, reason %q; want %+v", i, h.Withdrawn, h.ReplaceReason, step)
 		}
+		if want := "unhealthy: 4/4 probes failed, last exit code -1"; step.replaced && h.ReplaceReason != want {
+			t.Errorf("reason %q, want %q", h.ReplaceReason, want)
+		}
 	}
 }
 

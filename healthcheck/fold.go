@@ -115,7 +115,7 @@ func (h *Health) countFailure(s Settings, r Result) {
 		return
 	}
 	if limit := h.replaceAfter(s, r); failures >= limit && h.ReplaceReason == "" {
-		h.ReplaceReason = fmt.Sprintf("%v: %d/%d probes failed, %s", Unhealthy, failures, limit, lastProbe(r))
+		h.ReplaceReason = fmt.Sprintf("%v: %s probes failed, %s", Unhealthy, tally(failures, limit), lastProbe(r))
 	}
 }
 

@@ -33,7 +33,7 @@ func (h Health) Progress(retries int) string {
 	case h.FailingStreak == 0:
 		return "starting (health: failures not counted, inside the start period)"
 	}
-	return fmt.Sprintf("starting (health: %d/%d probes failed)", h.FailingStreak, retries)
+	return fmt.Sprintf("starting (health: %s probes failed)", tally(h.FailingStreak, retries))
 }
 
 // Reason explains on one line of ASCII why the container is unhealthy, for
@@ -53,8 +53,11 @@ func (t Transition) Reason() string {
 	if t.Readiness {
 		probes = "readiness probes"
 	}
-	return fmt.Sprintf("%v: %d/%d %s failed, %s", t.To, t.Streak, t.Retries, probes, lastProbe(t.Last))
+	return fmt.Sprintf("%v: %s %s failed, %s", t.To, tally(t.Streak, t.Retries), probes, lastProbe(t.Last))
 }
+
+// tally returns "2/3" for two failures of three that are allowed. A task that was kept beyond its limit has "4/4".
+func tally(failures, limit int) string { return fmt.Sprintf("%d/%d", failures, max(failures, limit)) }
 
 // lastProbe describes the last probe of a failed task: "last exit code 1:
 // connection refused", "last HTTP 503 Service Unavailable".
