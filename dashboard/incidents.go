@@ -51,6 +51,7 @@ func (d *dashboard) incidents(ctx context.Context, services ...string) incidents
 	case err != nil:
 		return incidents{Warnings: []string{err.Error()}}
 	}
+	list.Incidents = list.Folded()
 	section := incidents{More: max(len(list.Incidents)-mostIncidents, 0), Warnings: list.Warnings}
 	excess := section.More
 	kept := slices.DeleteFunc(list.Incidents, func(in satl.Incident) bool {

@@ -2,7 +2,10 @@
 
 package satl
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // Incidents is the response of GET /satl/v1/incidents. The parameter "since" is a duration or a time in RFC 3339,
 // and 24h by default. Each parameter "service" selects a service, stack or node by name, also a removed one.
@@ -11,6 +14,38 @@ type Incidents struct {
 	Since     time.Time  // incidents that ended earlier are left out
 	Incidents []Incident // oldest first
 	Warnings  []string   `json:",omitempty"` // why some may be missing
+}
+
+// Folded returns the incidents for display. The parts of a reboot that is in the list become the lines below it, in
+// place of its causes, and it lasts until the last of them has ended.
+func (l Incidents) Folded() []Incident {
+	listed, parts := map[string]bool{}, map[string][]Incident{}
+	for _, in := range l.Incidents {
+		listed[in.ID] = true
+		if in.PartOf != "" {
+			parts[in.PartOf] = append(parts[in.PartOf], in)
+		}
+	}
+	var all []Incident
+	for _, in := range l.Incidents {
+		if in.PartOf == "" || !listed[in.PartOf] {
+			all = append(all, in.with(parts[in.ID]))
+		}
+	}
+	return all
+}
+
+func (in Incident) with(parts []Incident) Incident {
+	if len(parts) > 0 {
+		in.Causes = nil
+	}
+	for _, part := range parts {
+		in.Causes = append(in.Causes, Cause{Text: fmt.Sprintf("%s (%v)", part.Title, part.Duration.Round(time.Second))})
+		if longer := part.End.Sub(in.End); longer > 0 {
+			in.End, in.Duration = part.End, in.Duration+longer
+		}
+	}
+	return in
 }
 
 // Incident is an outage, a crash, a failed run, a deploy or a fault of a node. One that soon recurs continues.
@@ -22,6 +57,7 @@ type Incident struct {
 	Kind   FindingKind // the worst that it has had
 	Title  string      // "web crashed 6 times, and was down for 2m24s"
 	Causes []Cause     `json:",omitempty"` // the first few, in their order
+	PartOf string      `json:",omitempty"` // the ID of the reboot of a node that explains it
 
 	Start    time.Time
 	End      time.Time     `json:",omitzero"` // zero while it lasts

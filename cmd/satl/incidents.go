@@ -82,7 +82,7 @@ func incidentsPage(s screen, list satl.Incidents, zone *time.Location) page {
 	} else {
 		p.add(fmt.Sprintf(columns, list.At.In(zone).Format("START (MST)"), "DURATION"), "WHAT AND WHY")
 	}
-	for _, in := range list.Incidents {
+	for _, in := range list.Folded() {
 		text := in.Title
 		if in.End.IsZero() {
 			text = "ONGOING: " + text

@@ -2257,6 +2257,9 @@ components:
         Name:
           type: string
           description: for FindingLeader, the manager that misses it
+        PartOf:
+          type: string
+          description: the ID of the reboot of a node that explains it
         Revision:
           type: integer
           format: int64

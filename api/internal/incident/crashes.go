@@ -67,12 +67,14 @@ func (j *journal) recordCrashes(d satl.Diagnosis, c crashes) {
 	f.Kind = satl.FindingDegraded
 	k := key{f.Subject, topicHealth}
 	last := j.last(k)
+	// It was stopped after its successor had taken over.
+	succeeded := condition.Of(first).Cause == condition.Unhealthy && d.State == satl.Healthy && d.Since.Before(f.Since)
 	var e *entry
 	switch {
 	case last != nil && last.open():
 		e = j.edit(j.latest[k])
-	case last != nil && condition.Of(first).Cause == condition.Unhealthy && d.State == satl.Healthy && d.Since.Before(f.Since):
-		e = j.edit(j.latest[k]) // it was stopped after its successor had taken over
+	case last != nil && succeeded && f.Since.Sub(last.End) < recurrence:
+		e = j.edit(j.latest[k])
 	default:
 		e = j.ongoing(k, f)
 		if d.Desired == 1 && !d.Rollout.Active() {
@@ -80,6 +82,7 @@ func (j *journal) recordCrashes(d satl.Diagnosis, c crashes) {
 			e.Down.start(e.Active.Since)
 		}
 	}
+	e = j.incidentOfCrash(e, first)
 	e.note(f)
 	e.Stack, e.Job = d.Stack, d.Job
 	if e.Counted == nil {

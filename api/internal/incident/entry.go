@@ -46,6 +46,10 @@ type entry struct {
 	LastCrash time.Time            `json:",omitzero"`
 	Counted   map[string]time.Time `json:",omitempty"` // the last crash on each node, by that node's clock
 
+	Overload *entry `json:",omitempty"` // this incident at the end of its overload; it is shared, so never changed
+	Machine  string `json:",omitempty"` // the node whose loss or reboot the incident has followed
+	Reboot   bool   `json:",omitempty"` // this node was down because its machine restarted
+
 	Deploy deployed `json:",omitzero"`
 }
 
@@ -148,6 +152,8 @@ func (e *entry) title(now time.Time) string {
 	switch {
 	case e.Topic == topicDeploy:
 		return e.deployTitle()
+	case e.Reboot && !e.open():
+		return Name(e.Subject) + " was down for a reboot" + times(e.Times)
 	case e.Type != satl.SubjectService:
 		return Name(e.Subject) + " " + cmp.Or(pastFaults[e.Topic], "was degraded") + times(e.Times)
 	case e.Job && e.Crashes > 0:

@@ -25,13 +25,15 @@ const (
 
 // Gap is a time without a leader. Nothing can be stored during it, so the next leader records it.
 type Gap struct {
-	Since time.Time
-	Cause string
+	Since    time.Time
+	Cause    string
+	Rebooted string // the name of this manager, if its machine has restarted
 }
 
 // Mark knows since when a manager has had no leader, also after a power cut.
 type Mark struct {
 	path, boot string
+	host       string
 	seen       time.Time // the last time with a leader
 	written    time.Time
 	cause      string // why it has seen none since
@@ -40,7 +42,7 @@ type Mark struct {
 
 // ReadMark returns the mark of a manager whose cluster was created at a time. It is usable even with an error.
 func ReadMark(stateDir, host, boot string, created time.Time) (*Mark, error) {
-	m := &Mark{path: filepath.Join(stateDir, markFile), boot: boot}
+	m := &Mark{path: filepath.Join(stateDir, markFile), boot: boot, host: host}
 	info, err := os.Stat(m.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return m, nil
@@ -64,7 +66,11 @@ func (m *Mark) Gap(now time.Time) Gap {
 	if m.cause == "" || m.seen.IsZero() || now.Sub(m.seen) < shortestGap && !m.rebooted {
 		return Gap{}
 	}
-	return Gap{m.seen, m.cause}
+	g := Gap{Since: m.seen, Cause: m.cause}
+	if m.rebooted {
+		g.Rebooted = m.host
+	}
+	return g
 }
 
 // See notes that there is a leader now, which has recorded any gap.
@@ -111,4 +117,8 @@ func (j *journal) recordGap(g Gap) {
 	e := j.ongoing(leaderKey, f)
 	e.note(f)
 	e.end(j.now)
+	if e.Machine = g.Rebooted; g.Rebooted != "" {
+		j.ongoing(key{Node(g.Rebooted), topicDown}, f).note(satl.Finding{Cause: g.Cause}) // it was down until now
+		j.recordBoot(g.Rebooted, f.Since)
+	}
 }

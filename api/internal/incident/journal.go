@@ -91,6 +91,7 @@ func (j *journal) ongoing(k key, f satl.Finding) *entry {
 		return j.add(k, at)
 	}
 	e := j.edit(j.latest[k])
+	e.saveOverload(j.now)
 	e.begin(at)
 	return e
 }
@@ -124,6 +125,7 @@ func (j *journal) advance(o observation) []Sighting {
 	}
 	for _, d := range o.Services {
 		j.recordReboot(d, o.reboots[d.ID])
+		j.followOverload(d)
 		j.recordCrashes(d, o.crashes[d.Name])
 	}
 	found := Find(o.Status)
@@ -134,6 +136,7 @@ func (j *journal) advance(o observation) []Sighting {
 			found[i].Incident = e.id()
 		}
 	}
+	j.linkReboots(o)
 	for k, i := range j.latest {
 		if !j.entries[i].open() {
 			continue
@@ -162,7 +165,7 @@ func (j *journal) recordSighting(s Sighting, d *satl.Diagnosis, o observation) *
 	e := j.ongoing(key{s.Subject, s.topic}, s.Finding)
 	e.note(s.Finding)
 	if d != nil {
-		e.Stack, e.Job = d.Stack, d.Job
+		e.Stack, e.Job, e.Machine = d.Stack, d.Job, cmp.Or(LostNode(*d), e.Machine)
 	}
 	if s.Kind != satl.FindingDown || d != nil && d.Serving > 0 { // it may serve between its crashes
 		return e

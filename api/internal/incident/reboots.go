@@ -3,6 +3,7 @@
 package incident
 
 import (
+	"slices"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -28,15 +29,21 @@ type reboot struct {
 
 // recentReboots returns them by the IDs of services.
 func (j *journal) recentReboots(tx store.ReadTx) map[string]reboot {
-	all := map[string]reboot{}
+	all, after := map[string]reboot{}, j.now.Add(-rebootLag)
+	if gap := j.last(leaderKey); gap != nil && gap.Machine != "" && gap.End.After(after) { // no pass may have seen the last stops before it
+		after = gap.Start.Add(-rebootLag)
+	}
 	for t := range storepeek.EachTaskInState(tx, api.TaskStateFailed) {
 		at := orchestrator.Since(t)
-		if at.After(j.now) || j.now.Sub(at) > rebootLag || condition.Of(t).Cause != condition.MachineRestarted {
+		if at.After(j.now) || at.Before(after) || condition.Of(t).Cause != condition.MachineRestarted {
 			continue
 		}
 		if n := storepeek.Node(tx, t.NodeID); n != nil {
 			r := all[t.ServiceID]
-			all[t.ServiceID] = reboot{objects.HostName(n), loop.Later(r.at, at), r.tasks + 1}
+			if r.tasks++; at.After(r.at) {
+				r.node, r.at = objects.HostName(n), at
+			}
+			all[t.ServiceID] = r
 		}
 	}
 	return all
@@ -52,7 +59,7 @@ func (j *journal) recordReboot(d satl.Diagnosis, r reboot) {
 	if last := j.last(k); last != nil && (last.open() || last.End.After(r.at)) {
 		return
 	}
-	f := satl.Finding{Kind: satl.FindingDegraded, Since: r.at, Problem: satl.NodeLost, Cause: "the machine of node " + r.node + " was off, or has restarted"}
+	f := satl.Finding{Kind: satl.FindingDegraded, Since: r.at, Problem: satl.NodeLost, Cause: rebootCause(r.node)}
 	if gap := j.last(leaderKey); gap != nil && gap.Times == 1 && gap.Start.Before(r.at) && r.at.Sub(gap.End) < rebootLag {
 		f.Since = gap.Start // as in a power cut
 	}
@@ -63,4 +70,80 @@ func (j *journal) recordReboot(d satl.Diagnosis, r reboot) {
 	}
 	e.note(f)
 	e.Stack = d.Stack
+}
+
+func rebootCause(node string) string {
+	return "the machine of node " + node + " was off, or has restarted"
+}
+
+// recordBoot notes that a node was down for a reboot at about a time. If no pass has seen it down, its incident begins then.
+func (j *journal) recordBoot(node string, at time.Time) {
+	k := key{Node(node), topicDown}
+	f := satl.Finding{Kind: satl.FindingDown, Since: at, Cause: rebootCause(node)}
+	last := j.last(k)
+	if seen := last != nil && (last.open() || at.Sub(last.End) <= rebootLag); !seen {
+		j.ongoing(k, f).note(f)
+	}
+	e := j.edit(j.latest[k])
+	if e.Reboot, e.Kind = true, satl.FindingDown; e.open() {
+		e.Down.start(loop.Later(at, e.Active.Since))
+	}
+}
+
+// linkReboots names the machine in the incidents of the services that have lost tasks with it.
+func (j *journal) linkReboots(o observation) {
+	for _, d := range o.Services {
+		r, k := o.reboots[d.ID], key{Service(d.Name), topicHealth}
+		if r.tasks == 0 {
+			continue
+		}
+		j.recordBoot(r.node, r.at)
+		if last := j.last(k); last != nil && (last.open() || last.End.After(r.at)) {
+			j.edit(j.latest[k]).Machine = r.node
+		}
+	}
+}
+
+// rebootProblems are the problems that a service has merely because its node shuts down or boots.
+var rebootProblems = []satl.ProblemKind{"", satl.NodeLost, satl.Placement, satl.Constraint, satl.Waiting, satl.RequiredDown}
+
+// rebootRecovery is how long after its node's return a service may need to start, in the order of its dependencies.
+const rebootRecovery = 5 * time.Minute
+
+// explains reports whether a node's reboot explains all of another incident. Both must have ended.
+func (e *entry) explains(part *entry) bool {
+	if !e.Reboot || e.Name != part.Machine || e.open() || part.open() {
+		return false
+	}
+	unrelated := func(c satl.Cause) bool { return !slices.Contains(rebootProblems, c.Problem) }
+	if part.Crashes > 0 || slices.ContainsFunc(part.Causes, unrelated) {
+		return false
+	}
+	return e.Start.Sub(part.Start) <= rebootLag && part.End.Sub(e.End) <= rebootRecovery
+}
+
+// rebootsOf returns the reboots that explain other incidents, by the numbers of those.
+func (j *journal) rebootsOf() map[uint64]*entry {
+	reboots := slices.DeleteFunc(slices.Clone(j.entries), func(e *entry) bool { return !e.Reboot })
+	all := map[uint64]*entry{}
+	for _, part := range j.entries {
+		for _, e := range reboots {
+			if e.explains(part) { // the latest one wins
+				all[part.Number] = e
+			}
+		}
+	}
+	return all
+}
+
+// shownWith is shown for an incident that a reboot may explain. The causes that the status gave are then only symptoms.
+func (e *entry) shownWith(reboot *entry, now time.Time) satl.Incident {
+	in := e.shown(now)
+	if reboot != nil {
+		in.PartOf = reboot.id()
+	}
+	if reboot != nil && e.Type == satl.SubjectService {
+		in.Causes = []satl.Cause{{Problem: satl.NodeLost, Text: rebootCause(reboot.Name)}}
+	}
+	return in
 }

@@ -107,7 +107,7 @@ func (r *rig) expect(want ...string) {
 	r.Helper()
 	list, err := r.list(epoch)
 	var got []string
-	for _, in := range list.Incidents {
+	for _, in := range list.Folded() {
 		line := fmt.Sprintf("%v+%v %s", in.Start.Sub(epoch), in.Duration, in.Title)
 		for _, c := range in.Causes {
 			line += ": " + c.Text
@@ -211,7 +211,7 @@ func TestPowerCut(t *testing.T) {
 		return store.CreateNode(tx, &api.Node{ID: "n2", Description: &api.NodeDescription{Hostname: "n2"}})
 	})
 	r.status.At = epoch.Add(time.Hour)
-	if _, err := r.recorder.Record(t.Context(), r.status, Gap{epoch, "it was off"}); err != nil {
+	if _, err := r.recorder.Record(t.Context(), r.status, Gap{epoch, "it was off", "n2"}); err != nil {
 		t.Fatal(err)
 	}
 	r.crash(condition.Condition{Cause: condition.MachineRestarted})
@@ -222,7 +222,8 @@ func TestPowerCut(t *testing.T) {
 
 	r.crash(condition.Condition{Cause: condition.MachineRestarted}) // its successor serves already
 	r.pass(time.Minute)
-	r.expect("0s+1h0m0s the cluster had no leader: it was off", "0s+1h0m20s web was down: the machine of node n2 was off, or has restarted")
+	r.expect("0s+1h0m20s node n2 was down for a reboot: the cluster had no leader (1h0m0s): web was down (1h0m20s)",
+		"2h0m20s+0s node n2 was down for a reboot: the machine of node n2 was off, or has restarted")
 }
 
 func TestFailedRuns(t *testing.T) {

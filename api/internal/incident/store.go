@@ -107,10 +107,11 @@ func (r *Reader) List(tx store.ReadTx, since, now time.Time, names ...string) (s
 		}
 	}
 	list := satl.Incidents{At: now, Since: since, Incidents: []satl.Incident{}}
+	reboots := j.rebootsOf()
 	for _, e := range j.entries {
 		selected := len(names) == 0 || slices.ContainsFunc(names, e.named)
 		if selected && (e.open() || !e.End.Before(since)) {
-			list.Incidents = append(list.Incidents, e.shown(now))
+			list.Incidents = append(list.Incidents, e.shownWith(reboots[e.Number], now))
 		}
 	}
 	slices.SortStableFunc(list.Incidents, func(a, b satl.Incident) int { return a.Start.Compare(b.Start) })

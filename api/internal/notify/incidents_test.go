@@ -22,7 +22,7 @@ func (r *rig) expectIncidents(want ...string) {
 	r.t.Helper()
 	list, err := r.n.Incidents(r.t.Context(), time.Now().Add(-24*time.Hour), nil)
 	var got []string
-	for _, in := range list.Incidents {
+	for _, in := range list.Folded() {
 		if in.Kind == satl.FindingDeploy {
 			continue
 		}
@@ -66,7 +66,7 @@ func TestTimesWithoutALeader(t *testing.T) {
 		r.expect(time.Minute, "")
 		r.expectIncidents(
 			"the cluster had no leader, 10m0s: too few managers",
-			"the cluster had no leader, 2h0m0s: the machine of manager m1 was off, or has restarted")
+			"node m1 was down for a reboot, 2h0m0s: the cluster had no leader (2h0m0s)")
 	})
 }
 
