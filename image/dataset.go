@@ -18,7 +18,7 @@ import (
 //	containers/<container ID>      a container's root, a clone of such a snapshot
 const (
 	layersSet     = "layers"
-	containersSet = "containers"
+	containersSet = zfs.Containers
 	finalSnapshot = "final"
 )
 

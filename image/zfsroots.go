@@ -10,10 +10,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
+	"satld/internal/diskspace/meter"
 	"satld/internal/fstree"
 	"satld/internal/keylock"
 	"satld/internal/mounttable"
+	"satld/internal/zfs"
 )
 
 // zfsRoots creates roots as clones of ZFS datasets. Each stack of layers that a
@@ -79,9 +82,40 @@ func (z *zfsRoots) layers(string) ([]string, error) { return nil, nil }
 
 func (z *zfsRoots) mounted(dir string) bool { return z.atOpen[filepath.Base(dir)] }
 
-// mount keeps an existing dataset, which has the container's changes. A new
-// clone is created in one step, so it is complete or missing.
+// minRootSpace is what a new root needs for the mount points of its jail.
+const minRootSpace = 1 << 20
+
+// mount draws on the reserve of a full pool, except for builds.
 func (z *zfsRoots) mount(ctx context.Context, dir string, layers []tree) error {
+	if filepath.Base(filepath.Dir(dir)) == buildsName {
+		return z.mountDataset(ctx, dir, layers)
+	}
+	point := filepath.Join(dir, rootName)
+	isNew := !exists(point)
+	if err := z.sets.WithRoom(ctx, func() error { return z.mountDataset(ctx, dir, layers) }); err != nil {
+		return err
+	}
+	if !hasLessThan(point, zfs.Room/2) {
+		return nil
+	}
+	if err := z.sets.MakeRoom(ctx); err != nil {
+		z.log.Warn("cannot release the reserve of a full pool", "err", err)
+	}
+	if isNew && hasLessThan(point, minRootSpace) { // fail before another task is stopped for this one
+		return fmt.Errorf("dataset %s: %w: free space in the pool, or add a disk", z.sets.Root, syscall.ENOSPC)
+	}
+	return nil
+}
+
+// hasLessThan reports whether the dataset at dir is known to have less free space than so many bytes.
+func hasLessThan(dir string, bytes int64) bool {
+	u, err := meter.Stat(dir)
+	return err == nil && u.Pooled && u.Free < bytes
+}
+
+// mountDataset keeps an existing dataset, which has the container's changes. A new
+// clone is created in one step, so it is complete or missing.
+func (z *zfsRoots) mountDataset(ctx context.Context, dir string, layers []tree) error {
 	root := z.sets.container(filepath.Base(dir))
 	point := filepath.Join(dir, rootName)
 	if exists(point) {

@@ -98,7 +98,12 @@ func newOptions(path string) []string {
 	return []string{"-o", "mountpoint=" + path, "-o", "snapdir=hidden"} // a database wants an empty directory
 }
 
+// create draws on the reserve of a full pool, because each task gets new anonymous volumes.
 func (d datasets) create(ctx context.Context, path string) error {
+	return d.WithRoom(ctx, func() error { return d.createDataset(ctx, path) })
+}
+
+func (d datasets) createDataset(ctx context.Context, path string) error {
 	name, exists, err := d.claim(ctx, path)
 	if err != nil {
 		return err

@@ -352,6 +352,7 @@ func (d *daemon) run(ctx context.Context, reload func(context.Context) error) er
 	})
 	lower.Go(func() error { return d.apps.Run(lowerCtx) })
 	lower.Go(func() error { d.volumes.Resume(lowerCtx); return nil })
+	lower.Go(func() error { d.keepReserve(lowerCtx); return nil })
 	lower.Go(func() error { d.volumes.WatchSpace(lowerCtx); return nil })
 	lower.Go(func() error {
 		return (&volume.Scheduler{Volumes: d.volumes, Take: d.exec.SnapshotVolume, Events: d.events, Logger: d.log}).Run(lowerCtx)

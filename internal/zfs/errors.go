@@ -14,13 +14,14 @@ import (
 const (
 	ErrMissing     command.Message = "dataset does not exist"
 	ErrExists      command.Message = "dataset already exists"
+	ErrNoSpace     command.Message = "out of space"
 	ErrNoSnapshots command.Message = "could not find any snapshots to destroy"
 )
 
 // advice has what to do about errors of zfs(8), by their texts.
 var advice = [][2]string{
 	{"pool is read-only", "export the pool and import it again without readonly=on"},
-	{"out of space", "free space in the pool, or add a disk"},
+	{string(ErrNoSpace), "free space in the pool, or add a disk"},
 	{"I/O is currently suspended", "reconnect the pool's disks, then run zpool clear"},
 }
 

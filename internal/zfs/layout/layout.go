@@ -147,15 +147,12 @@ func (d Dir) root() string {
 	return path.Dir(environments) + "/satl"
 }
 
-// maxReserve is the space that the state keeps on a full pool, where satld could not replace a task otherwise.
-const maxReserve = 1 << 30
-
 func (d Dir) create(ctx context.Context, name, point string) error {
 	free, err := d.available(ctx, path.Dir(name))
 	if err != nil {
 		return err
 	}
-	reserve := strconv.FormatInt(min(maxReserve, free/10), 10)
+	reserve := strconv.FormatInt(zfs.ReserveFor(free), 10) // if roots are datasets, KeepReserve takes it over
 	// Roots that are plain copies have their programs in it.
 	if _, err := d.sets.Call(ctx, "create", "-o", "mountpoint="+point, "-o", "refreservation="+reserve, "-o", "exec=on", "-o", "setuid=on", name); err != nil {
 		return err

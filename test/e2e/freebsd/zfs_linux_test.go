@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"satld/api/satl"
+	"satld/internal/zfs"
+	"satld/test/fakefreebsd/world"
 	"satld/test/nettest"
 )
 
@@ -99,6 +101,46 @@ func TestHeldRoot(t *testing.T) {
 		r.start()
 		r.eventually(dataset+" is destroyed", func() bool { return !slices.Contains(r.Datasets(), dataset) })
 	}
+}
+
+// fillPool leaves only so many bytes of the pool, including the reserve.
+func (r *testHost) fillPool(left int64) {
+	r.t.Helper()
+	r.eventually("the pool has a reserve", func() bool { return r.World().Dataset("zroot/satl/containers").Props["refreservation"] != "" })
+	r.Knobs(func(k *world.Knobs) { k.PoolTaken = world.PoolSpace - left })
+}
+
+func TestTasksStartOnFullPool(t *testing.T) {
+	t.Parallel()
+	r := startOnZFS(t)
+	r.createWeb(mountDB)
+	task := r.awaitRunning("web", 1)[0]
+	r.fillPool(zfs.MaxReserve)
+	r.docker("kill", task.Status.ContainerStatus.ContainerID)
+	task = r.awaitReplaced(task, 1)[0]
+	r.fillPool(zfs.MaxReserve - zfs.Room)
+	r.docker("service", "update", "--detach", "--mount-add=type=volume,destination=/anonymous", "web")
+	r.awaitReplaced(task, 1)
+	r.removeWebAndVolume()
+}
+
+func TestTaskStaysUntilSuccessorHasRoot(t *testing.T) {
+	t.Parallel()
+	r := startOnZFS(t)
+	r.createWeb(mountDB, "--update-failure-action=continue")
+	task := r.awaitRunning("web", 1)[0]
+	nettest.Must(t, os.WriteFile(filepath.Join(r.state, "volumes/db/_data/file"), nil, 0o644))
+	r.fillPool(0)
+	r.docker("service", "update", "--detach", "--env-add=A=1", "web")
+	r.eventually("two successors have failed", func() bool {
+		return strings.Count(r.docker("service", "ps", "--no-trunc", "web"), "out of space") >= 2
+	})
+	if running := r.running("web"); len(running) != 1 || running[0].ID != task.ID {
+		t.Errorf("the old task was stopped:\n%s", r.docker("service", "ps", "web"))
+	}
+	r.fillPool(world.PoolSpace)
+	r.awaitReplaced(task, 1)
+	r.removeWebAndVolume()
 }
 
 func TestFewRunsOfZFS(t *testing.T) {

@@ -101,6 +101,8 @@ func (c *call) makeDataset(d, from *world.Dataset) error {
 		return cannot("create", d.Name, "parent does not exist")
 	case len(d.Name) > 255 || strings.ContainsAny(d.Name, " ,"):
 		return cannot("create", d.Name, "invalid character in name")
+	case c.poolFree() == 0:
+		return cannot("create", d.Name, "out of space")
 	}
 	for d.Number = 1; exists(filepath.Dir(c.files(d))); d.Number++ {
 	}

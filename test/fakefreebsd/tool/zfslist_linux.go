@@ -14,8 +14,22 @@ import (
 	"satld/test/fakefreebsd/world"
 )
 
-// poolSpace is what is always free in a pool.
-const poolSpace = 100 << 30
+// poolFree returns the space that is neither taken nor reserved.
+func (c *call) poolFree() int64 {
+	free := world.PoolSpace - c.w.Knobs.PoolTaken
+	for _, d := range c.w.Datasets {
+		free -= c.unusedReservation(d)
+	}
+	return max(free, 0)
+}
+
+func (c *call) unusedReservation(d *world.Dataset) int64 {
+	reserved, err := strconv.ParseInt(d.Props["refreservation"], 10, 64)
+	if err != nil { // it has none
+		return 0
+	}
+	return max(reserved-c.written(d), 0)
+}
 
 func zfsList(c *call) error {
 	d, err := c.dataset(c.arg["NAME"])
@@ -58,7 +72,9 @@ func (c *call) listDataset(d *world.Dataset) error {
 		case "written":
 			value = strconv.FormatInt(c.written(d), 10)
 		case "available":
-			value = strconv.Itoa(poolSpace)
+			value = strconv.FormatInt(c.poolFree()+c.unusedReservation(d), 10)
+		case "usedbyrefreservation":
+			value = strconv.FormatInt(c.unusedReservation(d), 10)
 		case "creation":
 			value = strconv.FormatInt(d.Created.Unix(), 10)
 		case "createtxg":
@@ -87,7 +103,7 @@ func (c *call) listDataset(d *world.Dataset) error {
 
 // property returns a property of a dataset or of the next one above that has it.
 func (c *call) property(name, property string) string {
-	if property == "refquota" { // is not inherited
+	if property == "refquota" || property == "refreservation" { // are not inherited
 		return c.w.Dataset(name).Props[property]
 	}
 	for name, _, _ = strings.Cut(name, "@"); name != "."; name = filepath.Dir(name) {

@@ -22,9 +22,10 @@ import (
 )
 
 // nativeProperties are the properties that satld sets, with their defaults as `zfs list -p` prints
-// them. Only refquota and mountpoint have an effect.
+// them. Only refquota, refreservation and mountpoint have an effect.
 var nativeProperties = map[string]string{
-	"mountpoint": "none", "refquota": "0", "atime": "on", "compression": "on", "copies": "1", "logbias": "latency", "primarycache": "all", "recordsize": "131072", "sync": "standard",
+	"mountpoint": "none", "refquota": "0", "refreservation": "0",
+	"atime": "on", "compression": "on", "copies": "1", "logbias": "latency", "primarycache": "all", "recordsize": "131072", "sync": "standard",
 }
 
 func zfsSet(c *call) error {
@@ -38,7 +39,7 @@ func zfsSet(c *call) error {
 	}
 	for _, arg := range c.rest[:len(c.rest)-1] {
 		key, value, ok := strings.Cut(arg, "=")
-		if nativeProperties[key] == "" || !ok {
+		if known := nativeProperties[key] != "" || strings.Contains(key, ":"); !known || !ok {
 			return refuse(255, "%v", cannot("set property for", name, "invalid property '"+key+"'"))
 		}
 		if arg == "refquota=0" {

@@ -46,6 +46,8 @@ type World struct {
 type Knobs struct {
 	// RootDataset is mounted at /; "" is UFS.
 	RootDataset string
+	// PoolTaken is how many bytes of PoolSpace other programs have filled. Reservations take from the rest.
+	PoolTaken int64
 	// Dying is how long a removed jail stays dying; negative means until Bury.
 	Dying time.Duration
 	// PidFileLate is the delay between the end of `ocijail create` and the PID
@@ -58,6 +60,9 @@ type Knobs struct {
 	// dropped on 15.
 	Release int
 }
+
+// PoolSpace is the size of a ZFS pool. The files of datasets do not count toward it.
+const PoolSpace = 100 << 30
 
 // Jail is a jail, live or dying.
 type Jail struct {

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package zfs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"satld/internal/command"
+)
+
+// space is a pool in MiB. free is negative if it is overdrawn.
+type space struct {
+	free, reserve  int64
+	state, written int64 // the refreservation of the state's dataset, and its data
+	mark           int64
+}
+
+func (s *space) unused() int64 { return max(s.state-s.written, 0) }
+
+func (s *space) datasets() Datasets { return Datasets{Root: "tank/satl", Run: s.run} }
+
+func (s *space) run(_ context.Context, c command.Command) (string, error) {
+	size, unused := &s.state, s.unused()
+	if strings.HasSuffix(c.Argv[len(c.Argv)-1], Containers) {
+		size, unused = &s.reserve, s.reserve
+	}
+	if c.Argv[1] == "list" {
+		return fmt.Sprintf("%d\t%d\t%d\t%d\t%d\n", *size<<20, unused<<20, s.written<<20, (max(s.free, 0)+unused)<<20, s.mark<<20), nil
+	}
+	s.free += s.reserve + s.unused()
+	_, err := fmt.Sscanf(c.Argv[2], "refreservation=%d", size)
+	*size >>= 20
+	s.free -= s.reserve + s.unused()
+	if strings.HasPrefix(c.Argv[3], ownProperty) {
+		s.mark = *size
+	}
+	return "", err
+}
+
+func TestKeepReserve(t *testing.T) {
+	for name, c := range map[string]struct{ before, after space }{
+		"large pool":               {space{free: 50000}, space{free: 48976, reserve: 1024}},
+		"small pool":               {space{free: 1000}, space{free: 900, reserve: 100}},
+		"the pool fills":           {space{free: 300, reserve: 1024}, space{free: 300, reserve: 1024}},
+		"fixed reservation":        {space{free: 3600, state: 400}, space{free: 3600, reserve: 400}},
+		"fixed, in a full pool":    {space{state: 410, written: 10}, space{free: 16, reserve: 352, state: 42, written: 10, mark: 42}},
+		"fixed, and outgrown":      {space{free: 200, reserve: 500, state: 1024, written: 5000}, space{free: 168, reserve: 500, state: 5032, written: 5000, mark: 5032}},
+		"large state, full pool":   {space{reserve: 500, written: 5000}, space{free: 8, reserve: 468, state: 5024, written: 5000, mark: 5024}},
+		"images were deleted":      {space{reserve: 500, state: 5032, written: 4900, mark: 5032}, space{free: 100, reserve: 500, state: 4932, written: 4900, mark: 4932}},
+		"the pool has recovered":   {space{free: 9000, reserve: 968, state: 5032, written: 5000, mark: 5032}, space{free: 9000, reserve: 1000, written: 5000}},
+		"the operator's":           {space{free: 1000, state: 9000}, space{free: 900, reserve: 100, state: 9000}},
+		"nothing is left to share": {space{free: 5, written: 10}, space{free: 5, written: 10}},
+	} {
+		got := c.before
+		for pass := range 2 { // the second changes nothing
+			tight, err := got.datasets().KeepReserve(t.Context(), "tank/satl")
+			if err != nil || got != c.after || tight != (got.free < 256) {
+				t.Errorf("%s, pass %d: %+v, tight %v, %v; want %+v", name, pass, got, tight, err, c.after)
+			}
+		}
+	}
+}
+
+func TestWithRoom(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after space
+		err           error
+	}{
+		"enough":         {space{free: 1, reserve: 500}, space{free: 1, reserve: 500}, nil},
+		"full":           {space{reserve: 500}, space{free: 32, reserve: 468}, nil},
+		"overdrawn":      {space{free: -40, reserve: 500}, space{free: 24, reserve: 436}, nil},
+		"endless writer": {space{free: -9000, reserve: 500}, space{free: -8904, reserve: 404}, ErrNoSpace},
+		"no reserve":     {space{}, space{}, ErrNoSpace},
+	} {
+		got := c.before
+		err := got.datasets().WithRoom(t.Context(), func() error {
+			if got.free <= 0 {
+				return ErrNoSpace
+			}
+			return nil
+		})
+		if !errors.Is(err, c.err) || got != c.after {
+			t.Errorf("%s: %+v, %v; want %+v", name, got, err, c.after)
+		}
+	}
+}
