@@ -27,13 +27,13 @@ type gauge struct {
 	disk    diskspace.Disk
 	at      time.Time
 	running <-chan struct{} // closed when the latest measurement has ended
+	meter   *meter.Meter    // of a volume on ZFS; only the running measurement uses it
 }
 
 // WatchSpace measures the state directory and the volumes that containers have, until ctx ends.
 func (s *Store) WatchSpace(ctx context.Context) {
-	state := meter.New(s.stateDir, s.log)
 	for wait := time.Duration(0); loop.Sleep(ctx, wait); wait = spaceInterval {
-		s.measure(ctx, &s.stateSpace, "", state.Usage)
+		s.measure(ctx, &s.stateSpace, "", s.stateMeter.Usage)
 		for _, v := range s.List() {
 			if len(v.Users) > 0 {
 				s.Measure(ctx, v.Name)
@@ -54,18 +54,33 @@ func (s *Store) Measure(ctx context.Context, name string) diskspace.Disk {
 	s.mu.Unlock()
 	if kind != kindDevice || mounted {
 		s.measure(ctx, &e.space, name, func(ctx context.Context) (diskspace.Usage, error) {
-			u, err := meter.Stat(s.data(name))
-			if err == nil && kind == kindBtrfs && limit > 0 { // statfs(2) ignores its quotas
-				var used int64
-				used, err = s.Usage(ctx, name)
-				u.Size, u.Free = limit, min(u.Free, max(limit-used, 0))
-			}
-			return u, err
+			return s.spaceOf(ctx, &e.space, name, kind, limit)
 		})
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return e.space.current(name)
+}
+
+// spaceOf returns what a volume has left. limit is its size, or 0.
+func (s *Store) spaceOf(ctx context.Context, g *gauge, name, kind string, limit int64) (diskspace.Usage, error) {
+	u, err := meter.Stat(s.data(name))
+	if err != nil {
+		return u, err
+	}
+	if kind == kindBtrfs && limit > 0 { // statfs(2) ignores its quotas
+		used, err := s.Usage(ctx, name)
+		u.Size, u.Free = limit, min(u.Free, max(limit-used, 0))
+		return u, err
+	}
+	fitsInPool := limit > 0 && u.Size >= limit-limit/100
+	if !u.Pooled || fitsInPool {
+		return u, nil
+	}
+	if g.meter == nil {
+		g.meter = meter.New(s.data(name), s.log)
+	}
+	return g.meter.VolumeUsage(ctx, s.stateMeter)
 }
 
 // measure updates a gauge, unless its last measurement still hangs.
@@ -110,7 +125,9 @@ func (s *Store) Disks() (disks []diskspace.Disk) {
 	for _, name := range slices.Sorted(maps.Keys(s.volumes)) {
 		e := s.volumes[name]
 		d := e.space.current(name)
-		if own := e.Storage == kindDevice || e.properties.size > 0 || state.Level.Below(d.Level); own && d.Size > 0 && len(e.users) > 0 {
+		hasOwnSpace := e.Storage == kindDevice || e.properties.size > 0
+		poolIsFull := e.Storage == kindZFS && d.Level == diskspace.Full // the reserve keeps only the state directory writable
+		if own := hasOwnSpace || poolIsFull || state.Level.Below(d.Level); own && d.Size > 0 && len(e.users) > 0 {
 			disks = append(disks, d)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 
 	"satld/internal/command"
+	"satld/internal/diskspace/meter"
 	"satld/internal/events"
 	"satld/internal/fault"
 	"satld/internal/keylock"
@@ -48,6 +49,7 @@ type Store struct {
 
 	stateDir   string
 	stateSpace gauge
+	stateMeter *meter.Meter
 
 	identity *identity
 	missing  error // why there are no volumes: their file system is not mounted
@@ -91,6 +93,7 @@ func newEntry(r record, p properties, damaged error) *entry {
 func Open(cfg Config) (*Store, error) {
 	s := &Store{stateDir: cfg.StateDir, events: cfg.Events, log: cmp.Or(cfg.Logger, slog.Default()), run: cfg.run, volumes: make(map[string]*entry),
 		arriving: make(map[string]*entry), senders: make(map[string]*Sender)}
+	s.stateMeter = meter.New(s.stateDir, s.log)
 	if s.run == nil {
 		s.run = command.Run
 	}

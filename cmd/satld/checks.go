@@ -156,8 +156,11 @@ func checkDisk(ctx context.Context, dir string) finding.Finding {
 	}
 	disk := diskspace.Disk{}.Next(usage)
 	state := dir + " " + disk.State()
-	if disk.Level != diskspace.Enough {
-		return diskTopic.Warning(state+": pulls, builds and logs may fail", "satl system prune --all")
+	if disk.Level == diskspace.Enough {
+		return diskTopic.OK(state)
 	}
-	return diskTopic.OK(state)
+	if disk.Pool.Name != "" {
+		return diskTopic.Warning(state+": pulls, builds and writes to volumes may fail", disk.Pool.Command())
+	}
+	return diskTopic.Warning(state+": pulls, builds and logs may fail", "satl system prune --all")
 }

@@ -34,6 +34,7 @@ type Disk struct {
 	Free   int64  `json:"free"`
 	// Inodes reports whether Level is due to the number of files.
 	Inodes bool `json:"inodes,omitempty"`
+	Pool   Pool `json:"-"` // only its own node knows it
 }
 
 // Usage is what a file system or a quota has left.
@@ -42,7 +43,14 @@ type Usage struct {
 	Inodes, FreeInodes int64 // 0 if their number has no limit
 	// Pooled reports whether the space is shared with other datasets, whose data Size leaves out.
 	Pooled bool
+
+	// If Size and Free are those of Pool, the dataset can also use Reserved bytes, and its snapshots alone keep Snapshots bytes.
+	Pool                Pool
+	Reserved, Snapshots int64
 }
+
+// Writable returns how many more bytes fit in the directory itself.
+func (u Usage) Writable() int64 { return u.Free + u.Reserved }
 
 // lowBytes returns the free space below which a volume, or with "" the state directory, is almost full.
 func (u Usage) lowBytes(volume string) int64 {
@@ -62,7 +70,7 @@ func (u Usage) lowInodes() int64 { return min(u.Inodes/10, 10_000) }
 func (u Usage) Headroom() float64 {
 	headroom := math.Inf(1)
 	if u.Size > 0 {
-		headroom = float64(u.Free) / float64(u.lowBytes(""))
+		headroom = float64(u.Writable()) / float64(u.lowBytes(""))
 	}
 	if low := u.lowInodes(); low > 0 {
 		headroom = min(headroom, float64(u.FreeInodes)/float64(low))
@@ -86,7 +94,7 @@ func (d Disk) Next(u Usage) Disk {
 		}
 		return Enough
 	}
-	next := Disk{Volume: d.Volume, Size: u.Size, Free: u.Free}
+	next := Disk{Volume: d.Volume, Size: u.Size, Free: u.Free, Pool: u.Pool}
 	if u.Size > 0 {
 		next.Level = level(u.Free, low, full)
 	}
@@ -110,6 +118,7 @@ func (d Disk) Name() string {
 // State returns what follows the name in a sentence: "is almost full (5MiB of 64MiB free)".
 func (d Disk) State() string {
 	state, free := "is full", fmt.Sprintf("%s of %s free", units.BytesSize(float64(d.Free)), units.BytesSize(float64(d.Size)))
+	free += d.Pool.describe()
 	if d.Level == Low {
 		state = "is almost full"
 	}

@@ -100,11 +100,7 @@ func (x Examiner) shortDisks(n *api.Node, _ time.Time) (faults []satl.NodeFault)
 		if d.Level == diskspace.Enough {
 			continue
 		}
-		advice := freeVolume
-		if d.Volume == "" {
-			advice = freeState
-		}
-		text := fault.Line(fmt.Sprintf("%s on node %s %s. %s", d.Name(), objects.HostName(n), d.State(), advice))
+		text := fault.Line(fmt.Sprintf("%s on node %s %s. %s", d.Name(), objects.HostName(n), d.State(), spaceAdvice(d)))
 		faults = append(faults, satl.NodeFault{Kind: satl.FaultDisk, Text: text, Warning: d.Level == diskspace.Low})
 	}
 	return faults

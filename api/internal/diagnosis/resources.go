@@ -51,8 +51,19 @@ func withResources(p *satl.Problem, e healthcheck.Evidence) *satl.Problem {
 		return p
 	}
 	p.Cause += fault.Line("; " + tightest.Name() + " " + tightest.State())
-	p.Advice = freeVolume + " If that is not the reason: " + p.Advice
+	p.Advice = spaceAdvice(tightest) + " If that is not the reason: " + p.Advice
 	return p
+}
+
+// spaceAdvice returns what to do about a disk that is short of space.
+func spaceAdvice(d diskspace.Disk) string {
+	switch {
+	case d.Pool.Name != "":
+		return "Volumes and containers share that space: see what takes it with `" + d.Pool.Command() + "` on that node."
+	case d.Volume == "":
+		return freeState
+	}
+	return freeVolume
 }
 
 // outOfFiles returns the problem of a task that cannot open another file or connection.

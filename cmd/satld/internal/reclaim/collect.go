@@ -6,6 +6,7 @@ import (
 	"context"
 	"time"
 
+	"satld/internal/diskspace"
 	"satld/internal/imageuse"
 )
 
@@ -19,10 +20,23 @@ const (
 // reviewValid is how long images are deleted on the strength of one review.
 const reviewValid = 2 * time.Second
 
-// collect deletes images and build cache, least recently used first, until there is enough space.
+// collect deletes images and build cache, least recently used first, until there is enough space or deleting frees none.
 func (c *Collector) collect(ctx context.Context) {
+	before, ok := c.usage(ctx)
+	if before.Pool.Name != "" { // the size of its snapshots may be out of date
+		c.settle(ctx)
+		before, ok = c.usage(ctx)
+	}
+	if !ok {
+		return
+	}
+	c.pin.update(before)
 	r, answered := c.review(ctx), time.Now()
-	for _, img := range c.cfg.Images.Garbage(r) {
+	garbage := c.cfg.Images.Garbage(r)
+	for _, img := range garbage {
+		if c.pin.images[img.ID] {
+			continue
+		}
 		// The cache may also hold the image's layers.
 		c.pruneCache(ctx, time.Since(c.cfg.Ledger.Get(img.ID).Used))
 		if c.has(ctx, targetHeadroom) {
@@ -36,13 +50,16 @@ func (c *Collector) collect(ctx context.Context) {
 			continue
 		}
 		c.settle(ctx)
-		if c.has(ctx, targetHeadroom) {
+		if c.has(ctx, targetHeadroom) || c.pinIfInVain(ctx, before, garbage) {
 			return
 		}
 	}
+	if c.pin.active() {
+		return
+	}
 	for _, unused := range []time.Duration{7 * 24 * time.Hour, 24 * time.Hour, time.Hour, imageuse.Grace} {
 		c.pruneCache(ctx, unused)
-		if c.has(ctx, targetHeadroom) {
+		if c.has(ctx, targetHeadroom) || c.pinIfInVain(ctx, before, garbage) {
 			return
 		}
 	}
@@ -71,10 +88,15 @@ func (c *Collector) settle(ctx context.Context) {
 
 // has reports whether the disk has so much headroom. In doubt, and once ctx has ended, it has: nothing is deleted then.
 func (c *Collector) has(ctx context.Context, headroom float64) bool {
+	u, ok := c.usage(ctx)
+	return !ok || u.Headroom() >= headroom
+}
+
+// usage measures the disk. ok is false if that fails, or ctx has ended.
+func (c *Collector) usage(ctx context.Context) (u diskspace.Usage, ok bool) {
 	u, err := c.cfg.Disk.Usage(ctx)
 	if err != nil {
 		c.cfg.Log.Debug("cannot measure free space", "err", err)
-		return true
 	}
-	return ctx.Err() != nil || u.Headroom() >= headroom
+	return u, err == nil && ctx.Err() == nil
 }

@@ -66,6 +66,7 @@ type Collector struct {
 	passed  loop.Signal
 
 	// Only Run uses these.
+	pin      pin
 	deploys  uint64
 	reviewed time.Time
 	failed   time.Time // when a collection last failed to make room; zero if there is room

@@ -20,7 +20,7 @@ import (
 type node struct {
 	mu                    sync.Mutex
 	free, freeing, images int64
-	pinned                bool // by a snapshot
+	pinned                bool // by other images, which have the same layers
 	cacheGone             bool
 }
 
