@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
+	"satld/internal/bsdsys"
 	"satld/internal/command"
 	"satld/internal/fault"
 	"satld/internal/mounttable"
@@ -81,6 +83,41 @@ func (d device) mount(ctx context.Context, path string) error {
 	if mounted, err := isMounted(path); err != nil || mounted {
 		return err
 	}
+	if err := d.mountOne(ctx, path); err != nil || !d.repeatsChildren() {
+		return err
+	}
+	if err := d.mountChildren(ctx, path); err != nil {
+		return errors.Join(err, d.unmount(context.WithoutCancel(ctx), path))
+	}
+	return nil
+}
+
+// repeatsChildren reports whether satld must make a bind mount recursive, because the kernel cannot.
+func (d device) repeatsChildren() bool {
+	return d.system == "freebsd" && slices.Contains(strings.Split(d.opts, ","), "rbind")
+}
+
+// mountChildren mounts the file systems below the source in path, which is STATE/volumes/NAME/_data.
+func (d device) mountChildren(ctx context.Context, path string) error {
+	source, err := filepath.EvalSymlinks(d.source)
+	if err != nil {
+		return err
+	}
+	mounts, err := bsdsys.Host.Mounts(ctx)
+	if err != nil {
+		return err
+	}
+	for _, m := range mounttable.Children(mounts, source, filepath.Join(path, "../../..")) {
+		child := d
+		child.source = m.On
+		if err := child.mountOne(ctx, filepath.Join(path, strings.TrimPrefix(m.On, source))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d device) mountOne(ctx context.Context, path string) error {
 	argv, err := d.mountCommand(path)
 	if err != nil {
 		return err
@@ -96,10 +133,15 @@ func (device) check(context.Context, string) error { return nil }
 
 func (d device) unmount(ctx context.Context, path string) error {
 	for { // an administrator may have mounted something on top
-		if mounted, err := isMounted(path); err != nil || !mounted {
+		points, err := mounttable.MountedBelow(path)
+		if err != nil || !slices.Contains(points, path) {
 			return err
 		}
-		if _, err := d.run(ctx, command.Command{Argv: []string{"umount", path}, Timeout: mountTimeout}); err != nil {
+		point := path
+		if d.repeatsChildren() {
+			point = points[0] // the deepest
+		}
+		if _, err := d.run(ctx, command.Command{Argv: []string{"umount", point}, Timeout: mountTimeout}); err != nil {
 			return err
 		}
 	}

@@ -27,7 +27,7 @@ func Below(mounts []Mount, dir string) []string {
 	}
 	var points []string
 	for _, m := range slices.Backward(mounts) {
-		if m.Type == "zfs" && strings.Contains(m.On, "/.zfs/snapshot/") {
+		if isSnapshot(m) {
 			continue
 		}
 		if IsBelow(dir, m.On) {
@@ -39,6 +39,8 @@ func Below(mounts []Mount, dir string) []string {
 	})
 	return points
 }
+
+func isSnapshot(m Mount) bool { return m.Type == "zfs" && strings.Contains(m.On, "/.zfs/snapshot/") }
 
 // Holding returns the mount whose files appear at path, a clean absolute one, or zero. mounts has the oldest first.
 func Holding(mounts []Mount, path string) Mount {

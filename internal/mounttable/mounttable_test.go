@@ -58,3 +58,29 @@ func TestBelow(t *testing.T) {
 		t.Errorf("below /: %q, want all mounts, and / last", all)
 	}
 }
+
+func TestChildren(t *testing.T) {
+	mounts := []Mount{
+		{On: "/", Type: "zfs"}, {On: "/dev", Type: "devfs"}, {On: "/dev/shm", Type: "tmpfs"},
+		{On: "/tank/covered", Type: "zfs"}, {On: "/tank", Type: "zfs"}, {On: "/tanker", Type: "ufs"},
+		{On: "/tank/a", Type: "zfs"}, {On: "/tank/a", Type: "tmpfs"}, {On: "/tank/a/b", Type: "nfs"}, {On: "/tank/.zfs/snapshot/1", Type: "zfs"},
+		{On: "/state", Type: "zfs"}, {On: "/state/containers/c/rootfs", Type: "zfs"}, {On: "/state/jail/memory/c", Type: "tmpfs"},
+		{On: "/state/volumes/db/_data", Type: "zfs"},
+		{From: "/state/builds/b/rootfs", On: "/tmp/build", Type: "nullfs"}, {From: "/tank", On: "/tmp/satld-view-1/view", Type: "nullfs"},
+	}
+	for dir, want := range map[string][]string{
+		"/":              {"/tank", "/tanker", "/tank/a", "/tank/a/b"},
+		"/tank":          {"/tank/a", "/tank/a/b"},
+		"/tank/plain":    nil,
+		"/state":         {"/state/volumes/db/_data"},
+		"/state/volumes": {"/state/volumes/db/_data"},
+	} {
+		var got []string
+		for _, m := range Children(mounts, dir, "/state") {
+			got = append(got, m.On)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", dir, got, want)
+		}
+	}
+}

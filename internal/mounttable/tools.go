@@ -45,10 +45,13 @@ func toolUnmountBelow(dir string) error {
 	return nil
 }
 
+// viewPrefix begins the names of the temporary directories of toolWithoutMounts.
+const viewPrefix = "satld-view-"
+
 // toolWithoutMounts implements WithoutMounts on a FreeBSD host: a nullfs(5)
 // mount shows a single file system without the mounts in it.
 func toolWithoutMounts(dir string, look func(view string) error) (err error) {
-	private, err := os.MkdirTemp("", "satld-view-") // mode 0700, which the mount does not change
+	private, err := os.MkdirTemp("", viewPrefix) // mode 0700, which the mount does not change
 	if err != nil {
 		return err
 	}

@@ -115,7 +115,7 @@ func jailMount(m oci.Mount) (specs.Mount, error) {
 		switch name {
 		case "private", "rprivate", "shared", "rshared", "slave", "rslave", "bind", "rbind", "dev", "nodev", "rw", "":
 			// FreeBSD has no mount propagation and no devices outside of devfs, and
-			// mounts are writable by default.
+			// mounts are writable by default. addChildMounts handles bind and rbind.
 			continue
 		case "ro":
 			m.ReadOnly = true

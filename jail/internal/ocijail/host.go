@@ -111,6 +111,9 @@ func (h *freebsdHost) Prepare(ctx context.Context, spec oci.Spec, config *specs.
 		}
 		return errdefs.ErrConflict.WithMessage(fmt.Sprintf("a jail named %s still exists (%s)", spec.ID, state))
 	}
+	if err := h.states.checkNoMounts(spec.ID); err != nil {
+		return err
+	}
 	if err := makeDir(spec.Rootfs, spec.Cwd); err != nil {
 		return fmt.Errorf("create the working directory of container %s: %w", spec.ID, err)
 	}
@@ -121,6 +124,9 @@ func (h *freebsdHost) Prepare(ctx context.Context, spec oci.Spec, config *specs.
 		}
 	}
 	if err := prepareFileMounts(spec); err != nil {
+		return err
+	}
+	if err := h.addChildMounts(ctx, spec, config); err != nil {
 		return err
 	}
 	rootfs, err := filepath.EvalSymlinks(spec.Rootfs)

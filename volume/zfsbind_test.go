@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+//go:build linux || freebsdhost
+
+package volume
+
+import "testing"
+
+func TestZFSChildrenOfBoundDirectory(t *testing.T) {
+	tank := t.TempDir()
+	s, root := openOnZFS(t)
+	tool(t, "zfs", "create", "-o", "mountpoint="+tank+"/photos", root+"/photos")
+	write(t, "kept", tank, "photos", "file")
+	for option, recursive := range map[string]bool{"bind": false, "rbind": true} {
+		create(t, s, Spec{Name: option, Options: map[string]string{"type": "none", "device": tank, "o": option}}, "")
+		path, err := s.Mount(t.Context(), option, "container")
+		try(t, err)
+		if got := content(path, "photos", "file"); (got == "kept") != recursive {
+			t.Errorf("%s: the container gets %q", option, got)
+		}
+		s.Release(option, "container")
+		try(t, s.Remove(t.Context(), option))
+	}
+	if content(tank, "photos", "file") != "kept" {
+		t.Error("the host's file is gone")
+	}
+	tool(t, "zfs", "destroy", root+"/photos")
+}
