@@ -27,12 +27,6 @@ import (
 // btrfs stores the data of a volume as a subvolume, with these directories beside it.
 type btrfs struct{ run command.Runner }
 
-const (
-	btrfsSnapshots = directorySnapshots // read-only subvolumes, by the names of the snapshots
-	btrfsNext      = "next"             // a subvolume that is about to replace the data, or was replaced by it
-	btrfsReceiving = "receiving"        // where btrfs-receive(8) creates a subvolume
-)
-
 // btrfs runs btrfs(8). Its commands take seconds while a transaction waits for a slow disk.
 func (b btrfs) btrfs(ctx context.Context, args ...string) (string, error) {
 	return b.run(ctx, command.Command{Argv: append([]string{"btrfs"}, args...), Timeout: 5 * mountTimeout})

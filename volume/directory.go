@@ -32,6 +32,13 @@ const (
 	directoryReplaced  = "replaced"  // the data of before a rollback
 )
 
+// What btrfs keeps beside the data.
+const (
+	btrfsSnapshots = directorySnapshots // read-only subvolumes, by the names of the snapshots
+	btrfsNext      = "next"             // a subvolume that is about to replace the data, or was replaced by it
+	btrfsReceiving = "receiving"        // where btrfs-receive(8) creates a subvolume
+)
+
 func (directories) create(_ context.Context, path string) error {
 	if err := os.Mkdir(path, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
 		return err
@@ -81,8 +88,16 @@ func (d directories) destroy(_ context.Context, path string) error {
 // checkUnmounted returns an errdefs.ErrFailedPrecondition if anything is mounted below dir.
 func checkUnmounted(dir string) error {
 	mounts, err := mounttable.MountedBelow(dir)
-	if err != nil || len(mounts) == 0 {
+	if err != nil {
 		return err
+	}
+	return refuseMounts(dir, mounts)
+}
+
+// refuseMounts returns the error for the mount points in dir, if there are any.
+func refuseMounts(dir string, mounts []string) error {
+	if len(mounts) == 0 {
+		return nil
 	}
 	return errdefs.ErrFailedPrecondition.WithMessage(fmt.Sprintf("%s has mounts: unmount %s first", dir, strings.Join(mounts, ", ")))
 }

@@ -164,9 +164,14 @@ func removeRecord(dir string) error {
 		return nil
 	}
 	for _, e := range entries {
-		if name := e.Name(); strings.HasSuffix(name, recordSuffix) || strings.HasSuffix(name, atomicfile.TempName(recordSuffix)) {
+		if name := e.Name(); isRecord(name) {
 			err = errors.Join(err, os.Remove(filepath.Join(dir, name)))
 		}
 	}
 	return errors.Join(err, os.Remove(dir))
+}
+
+// isRecord reports whether a file in a volume's directory is a record, complete or not.
+func isRecord(name string) bool {
+	return strings.HasSuffix(name, recordSuffix) || strings.HasSuffix(name, atomicfile.TempName(recordSuffix))
 }

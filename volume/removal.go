@@ -6,6 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/containerd/errdefs"
@@ -44,7 +48,27 @@ func (s *Store) Remove(ctx context.Context, name string) error {
 	case s.exported(e, ""):
 		return fault.Conflict("remove %s: volume is being exported", name)
 	}
+	if err := checkOnlyOwnFiles(s.path(name)); err != nil {
+		return fmt.Errorf("remove %s: %w", name, err)
+	}
 	return s.drop(ctx, name, e)
+}
+
+// ownNames are what the kinds of storage keep in a volume's directory.
+var ownNames = []string{dataName, directorySnapshots, directoryCopy, directoryReplaced, btrfsNext, btrfsReceiving}
+
+// checkOnlyOwnFiles returns an error if a volume's directory could not be removed after its data, as with a copy in _data.old.
+func checkOnlyOwnFiles(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	for _, e := range entries {
+		if !isRecord(e.Name()) && !slices.Contains(ownNames, e.Name()) {
+			return unavailable("%s is no part of the volume: move or delete it first", filepath.Join(dir, e.Name()))
+		}
+	}
+	return err
 }
 
 // drop removes a volume that no container has mounted.

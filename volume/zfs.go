@@ -171,18 +171,33 @@ func (d datasets) destroy(ctx context.Context, path string) error {
 	if err := d.CheckRootExists(ctx); err != nil { // then the dataset may exist
 		return unavailable("%v", err)
 	}
+	if err := checkOnlyDatasets(ctx, path); err != nil {
+		return err
+	}
 	if err := d.uncover(ctx, path); err != nil { // zfs(8) unmounts whatever is on top
 		return err
 	}
-	if err := d.Destroy(ctx, name, false); err != nil {
-		return err
-	}
-	if err := d.uncover(ctx, path); err != nil { // a backup may have been below it
+	if err := d.DestroyChecked(ctx, name, false, func() error { return d.checkBeneath(ctx, name, path) }); err != nil {
 		return err
 	}
 	err = os.Remove(path)
-	if errors.Is(err, syscall.ENOTEMPTY) { // written or restored there while the dataset was not mounted
+	if errors.Is(err, syscall.ENOTEMPTY) { // the dataset was missing
 		return unavailable("%s has files that were not in the volume's dataset: move or delete them, and remove the volume again", path)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// checkBeneath returns an error if path could not be removed after its dataset, which is unmounted.
+func (d datasets) checkBeneath(ctx context.Context, name, path string) error {
+	if err := d.uncover(ctx, path); err != nil {
+		return fmt.Errorf("beneath the volume (to look, run zfs unmount %s): %w", name, err)
+	}
+	entries, err := os.ReadDir(path)
+	if len(entries) > 0 { // written or restored there while the dataset was not mounted
+		return unavailable("%s has files beneath the volume's dataset: run zfs unmount %s, move or delete them, and remove the volume again", path, name)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

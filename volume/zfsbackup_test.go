@@ -75,6 +75,33 @@ func TestZFSChangedBackupInPlaceOfVolume(t *testing.T) {
 	try(t, s.Remove(t.Context(), "db"))
 }
 
+// In the scripts, $0 is the volume's path, $1 its dataset, and $2 the backup.
+func TestZFSRemovalChecksFirst(t *testing.T) {
+	for name, c := range map[string]struct{ obstruct, refusal, clear string }{
+		"changed backup beneath": {
+			`zfs unmount $1; zfs mount $2; echo newest >$0/file; zfs unmount $2; zfs mount $2; zfs mount $1`,
+			"is no unchanged backup", `zfs unmount $1; zfs unmount $2`,
+		},
+		"files beneath": {`zfs unmount $1; echo >$0/restored; zfs mount $1`, "has files beneath", `zfs unmount $1; rm $0/restored`},
+		"tmpfs beneath": {`zfs unmount $1; mount -t tmpfs tmpfs $0; zfs mount $1`, "has mounts", `zfs unmount $1; umount $0`},
+		"backup inside": {`zfs create -o mountpoint=$0/old $2/old`, "_data/old first", `zfs destroy $2/old`},
+		"backup beside": {`zfs create -o mountpoint=$0.old $2/old`, "_data.old is no part", `zfs destroy $2/old; rm -rf $0.old`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, own, backup := backedUp(t)
+			path := s.data("db")
+			tool(t, "sh", "-ec", c.obstruct, path, own, backup)
+			wantRefusal(t, s.Remove(t.Context(), "db"), c.refusal)
+			if sets := volumeSets(t, filepath.Dir(backup)); content(path, "file") != "new" || !slices.Contains(sets, "db@sent") {
+				t.Errorf("the refusal has left %q in %q", content(path, "file"), sets)
+			}
+			try(t, s.Check(t.Context(), "db"))
+			tool(t, "sh", "-ec", c.clear, path, own, backup)
+			try(t, s.Remove(t.Context(), "db"))
+		})
+	}
+}
+
 // A move to another kind of storage reads the files at the volume's path.
 func TestZFSMoveOfUnmountedVolume(t *testing.T) {
 	s, own, _ := backedUp(t)

@@ -4,11 +4,17 @@
 
 package volume
 
-import "testing"
+import (
+	"testing"
+
+	"satld/internal/platform"
+)
 
 func TestZFSChildrenOfBoundDirectory(t *testing.T) {
 	tank := t.TempDir()
 	s, root := openOnZFS(t)
+	platform.OS = "freebsd"
+	t.Cleanup(func() { platform.OS = platform.Native })
 	tool(t, "zfs", "create", "-o", "mountpoint="+tank+"/photos", root+"/photos")
 	write(t, "kept", tank, "photos", "file")
 	for option, recursive := range map[string]bool{"bind": false, "rbind": true} {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"satld/internal/bsdsys"
@@ -85,6 +86,17 @@ func (d datasets) uncover(ctx context.Context, path string) error {
 			return zfs.Busy(shown, err)
 		}
 	}
+}
+
+// checkOnlyDatasets returns an error if anything is mounted in a volume's directory, except datasets at its path.
+func checkOnlyDatasets(ctx context.Context, path string) error {
+	mounts, err := bsdsys.Host.Mounts(ctx)
+	if err != nil {
+		return err
+	}
+	mounts = slices.DeleteFunc(mounts, func(m mounttable.Mount) bool { return m.Type == "zfs" && m.On == path })
+	dir := filepath.Dir(path)
+	return refuseMounts(dir, mounttable.Below(mounts, dir))
 }
 
 // checkBackup returns an error if the dataset cover may have data that the volume lacks: a task of an

@@ -15,6 +15,12 @@ import (
 // that are not marked as satld's or have foreign datasets below them. A hold leaves it untouched. With
 // deferred, a snapshot that others have cloned goes with the last clone, and the dataset stays. Both are a HeldError.
 func (d Datasets) Destroy(ctx context.Context, name string, deferred bool) error {
+	return d.DestroyChecked(ctx, name, deferred, func() error { return nil })
+}
+
+// DestroyChecked is Destroy with a last check, which runs when the dataset is unmounted and still whole. If
+// that fails, the dataset is mounted again.
+func (d Datasets) DestroyChecked(ctx context.Context, name string, deferred bool, check func() error) error {
 	if err := d.Check(name); err != nil {
 		return err
 	}
@@ -35,6 +41,13 @@ func (d Datasets) Destroy(ctx context.Context, name string, deferred bool) error
 		if _, err := d.Call(ctx, "unmount", name); err != nil {
 			return Busy(name, err)
 		}
+	}
+	if err := check(); err != nil {
+		if all[0].Mounted {
+			_, mountErr := d.Call(context.WithoutCancel(ctx), "mount", name)
+			return errors.Join(err, mountErr)
+		}
+		return err
 	}
 	if len(snapshots) > 0 && deferred {
 		if _, err := d.Call(ctx, "destroy", "-d", name+"@"+strings.Join(snapshots, ",")); err != nil {
