@@ -139,6 +139,7 @@ func TestTaskStaysUntilSuccessorHasRoot(t *testing.T) {
 		t.Errorf("the old task was stopped:\n%s", r.docker("service", "ps", "web"))
 	}
 	r.fillPool(world.PoolSpace)
+	r.docker("service", "update", "--detach", "--force", "web")
 	r.awaitReplaced(task, 1)
 	r.removeWebAndVolume()
 }
