@@ -19,7 +19,6 @@ import (
 	"github.com/moby/buildkit/solver/pb"
 
 	"satld/build/request"
-	"satld/internal/platform"
 	"satld/jail"
 )
 
@@ -53,24 +52,7 @@ func fill(s *jail.Spec, p executor.ProcessInfo) error {
 	for _, u := range m.Ulimit {
 		s.Ulimits = append(s.Ulimits, jail.Ulimit{Name: u.Name, Soft: uint64(u.Soft), Hard: uint64(u.Hard)})
 	}
-	if platform.OS == "freebsd" {
-		s.Args = withUmask(s.Rootfs, s.Args)
-	}
 	return nil
-}
-
-// withUmask makes a command in a jail create files that others can read. ocijail starts it with the
-// umask 077, and only a shell can change that.
-func withUmask(root string, args []string) []string {
-	if sh, err := fs.RootPath(root, "/bin/sh"); err != nil || !isFile(sh) {
-		return args
-	}
-	return append([]string{"/bin/sh", "-c", `umask 022; exec "$@"`, "sh"}, args...)
-}
-
-func isFile(path string) bool {
-	info, err := os.Stat(path)
-	return err == nil && info.Mode().IsRegular()
 }
 
 // targets returns all places where something is mounted in a step. The runtime creates files and

@@ -5,10 +5,7 @@ package steps
 import (
 	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
@@ -45,22 +42,6 @@ func TestFill(t *testing.T) {
 	want := resources.Limits{MemoryBytes: 1, MemorySwap: 2, CPUShares: 3, CPUPeriod: 4, CPUQuota: 5, CPUs: "6", MemoryNodes: "7"}
 	if err != nil || !reflect.DeepEqual(s.Limits, want) {
 		t.Errorf("limits %+v, %v", s.Limits, err)
-	}
-}
-
-func TestUmask(t *testing.T) {
-	root := t.TempDir()
-	if got := withUmask(root, []string{"x"}); len(got) != 1 {
-		t.Errorf("without a shell: %v", got)
-	}
-	if err := os.Mkdir(filepath.Join(root, "bin"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(root, "bin/sh"), nil, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if got := withUmask(root, []string{"x", "y z"}); !slices.Equal(got, []string{"/bin/sh", "-c", `umask 022; exec "$@"`, "sh", "x", "y z"}) {
-		t.Errorf("with a shell: %v", got)
 	}
 }
 

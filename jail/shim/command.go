@@ -3,6 +3,7 @@
 package shim
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"os"
@@ -11,8 +12,10 @@ import (
 	"syscall"
 	"time"
 
+	"satld/internal/loop"
 	"satld/internal/oom"
 	"satld/internal/priority"
+	"satld/jail/internal/umask"
 	"satld/jail/reap"
 )
 
@@ -20,7 +23,7 @@ import (
 const commandLimit = 60 * time.Second
 
 // command runs a command of the runtime to its end, and kills it after limit.
-func (s *server) command(argv []string, limit time.Duration, stdio [3]*os.File) error {
+func (s *server) command(argv []string, limit time.Duration, stdio [3]*os.File, target umask.Target) error {
 	if limit <= 0 {
 		limit = commandLimit
 	}
@@ -28,7 +31,12 @@ func (s *server) command(argv []string, limit time.Duration, stdio [3]*os.File) 
 	// The command dies with the shim. Otherwise no shim would hold a container that it
 	// creates afterwards. The kernel sends the signal when the forking thread ends, but
 	// the shim's threads only end with the process.
-	pid, status, err := s.reaper.start(priority.Lowered(argv), files, &syscall.SysProcAttr{Setsid: commandSetsid, Pdeathsig: syscall.SIGKILL})
+	sys := syscall.SysProcAttr{Setsid: commandSetsid, Pdeathsig: syscall.SIGKILL}
+	var status <-chan syscall.WaitStatus
+	pid, released, err := umask.Start(target, sys, func(sys *syscall.SysProcAttr) (pid int, err error) {
+		pid, status, err = s.reaper.start(priority.Lowered(argv), files, sys)
+		return pid, err
+	})
 	if err != nil {
 		return fmt.Errorf("run %s: %w", strings.Join(argv, " "), err)
 	}
@@ -39,6 +47,7 @@ func (s *server) command(argv []string, limit time.Duration, stdio [3]*os.File) 
 	select {
 	case ws := <-status:
 		if ws.Exited() && ws.ExitStatus() == 0 {
+			awaitRelease(released, limit)
 			return nil
 		}
 		return errorf(KindRuntime, "%s: exit status %d", strings.Join(argv, " "), reap.Code(ws))
@@ -49,6 +58,11 @@ func (s *server) command(argv []string, limit time.Duration, stdio [3]*os.File) 
 	}
 }
 
+// awaitRelease waits until a new process is no longer traced, because it cannot be paused before.
+func awaitRelease(released <-chan struct{}, limit time.Duration) {
+	loop.Wait(context.Background(), released, limit)
+}
+
 // runQuietly is command with /dev/null as stdio.
 func (s *server) runQuietly(argv []string, limit time.Duration) error {
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
@@ -56,7 +70,7 @@ func (s *server) runQuietly(argv []string, limit time.Duration) error {
 		return err
 	}
 	defer null.Close()
-	return s.command(argv, limit, [3]*os.File{null, null, null})
+	return s.command(argv, limit, [3]*os.File{null, null, null}, umask.None)
 }
 
 // pidLimit is how long after the end of a command its pid file may appear.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 
+	"satld/jail/internal/umask"
 	"satld/jail/logfile"
 	"satld/jail/reap"
 )
@@ -66,7 +67,7 @@ func (s *server) runWithPipes(c *container, req CreateRequest) error {
 	c.stdin = p.ours[0]
 	c.copyOutput(p.ours[1], logfile.Stdout)
 	c.copyOutput(p.ours[2], logfile.Stderr)
-	err = s.command(req.Argv, req.Timeout, p.theirs)
+	err = s.command(req.Argv, req.Timeout, p.theirs, umask.None)
 	closeAll(p.theirs[:])
 	return err
 }
@@ -96,7 +97,7 @@ func (s *server) runWithConsole(c *container, req CreateRequest) error {
 			argv[i] = console.Path
 		}
 	}
-	if err := s.command(argv, req.Timeout, [3]*os.File{null, null, stderr}); err != nil {
+	if err := s.command(argv, req.Timeout, [3]*os.File{null, null, stderr}, umask.None); err != nil {
 		return err
 	}
 	master, err := console.Receive()

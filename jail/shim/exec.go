@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"satld/jail/internal/umask"
 	"satld/jail/reap"
 )
 
@@ -43,7 +44,7 @@ func (s *server) exec(cn net.Conn, req ExecRequest, stdio []*os.File) {
 
 func (s *server) runExec(req ExecRequest, stdio [3]*os.File) (int, <-chan syscall.WaitStatus, error) {
 	defer s.reaper.keepUnclaimed()()
-	if err := s.command(req.Argv, req.Timeout, stdio); err != nil {
+	if err := s.command(req.Argv, req.Timeout, stdio, umask.Child); err != nil {
 		return 0, nil, err
 	}
 	pid, err := awaitPid(req.PidFile)

@@ -5,6 +5,7 @@ package shim
 import (
 	"log/slog"
 	"syscall"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -83,3 +84,13 @@ func (c *container) oomKills() oom.Kills {
 // killCommand kills a command of the runtime and all its descendants. If the command hangs, it
 // may have forked the container's first process, which would wait for it forever.
 func killCommand(pid int) { reap.KillTree(pid) }
+
+// reapAny reaps a child that has ended, or returns 0. Unlike wait4(2), it leaves the stops of traced children to package umask.
+func reapAny(ws *syscall.WaitStatus) (pid int, err error) {
+	const pAll, wExited = 7, 16                                                                                    // sys/wait.h
+	n, _, errno := unix.Syscall6(unix.SYS_WAIT6, pAll, 0, uintptr(unsafe.Pointer(ws)), wExited|unix.WNOHANG, 0, 0) //nolint:gosec // the kernel writes an int
+	if errno != 0 {
+		return 0, errno
+	}
+	return int(n), nil
+}

@@ -193,3 +193,8 @@ func (c *container) oomKills() oom.Kills {
 	}
 	return cgroup.Kills(c.init.OOMFile)
 }
+
+// reapAny reaps a child that has ended, or returns 0.
+func reapAny(ws *syscall.WaitStatus) (pid int, err error) {
+	return syscall.Wait4(-1, ws, syscall.WNOHANG, nil)
+}

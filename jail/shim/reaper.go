@@ -3,6 +3,7 @@
 package shim
 
 import (
+	"errors"
 	"os"
 	"sync"
 	"syscall"
@@ -35,8 +36,8 @@ func (r *reaper) reap() {
 		// registration in start, so a pid cannot be reused in between.
 		r.mu.Lock()
 		var ws syscall.WaitStatus
-		pid, err := syscall.Wait4(-1, &ws, syscall.WNOHANG, nil)
-		if err == syscall.EINTR {
+		pid, err := reapAny(&ws)
+		if errors.Is(err, syscall.EINTR) {
 			r.mu.Unlock()
 			continue
 		}

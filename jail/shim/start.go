@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"satld/jail/internal/umask"
 )
 
 // start starts the first process of a created container, and returns the time. The shim does
@@ -44,7 +46,10 @@ func (s *server) start(id string, req StartRequest) (time.Time, error) {
 	case c.ended.Err() != nil: // the runtime does not check this
 		err = ended(id)
 	default:
-		err = s.runQuietly(req.Argv, limit)
+		released := umask.Attach(c.init.Pid)
+		if err = s.runQuietly(req.Argv, limit); err == nil {
+			awaitRelease(released, limit)
+		}
 	}
 	if err != nil {
 		if !recorded {

@@ -14,6 +14,7 @@ import (
 
 	"satld/internal/fault"
 	"satld/jail/internal/oci"
+	"satld/jail/internal/umask"
 	"satld/jail/seccomp"
 )
 
@@ -53,7 +54,9 @@ func (o ocijail) Config(spec oci.Spec, who oci.Identity) (*specs.Spec, error) {
 	case spec.Address.IsValid():
 		params["org.freebsd.jail.ip4.addr"] = spec.Address.String()
 	}
-	return oci.BaseConfig(spec, who, mounts, params), nil
+	config := oci.BaseConfig(spec, who, mounts, params)
+	config.Process.User.Umask = new(uint32(umask.Value)) // for a release of ocijail that reads it
+	return config, nil
 }
 
 // checkJailSupports returns an error if the spec has an option that jails do not support.

@@ -63,6 +63,7 @@ func (o ocijail) ProcessFor(container *specs.Process, spec oci.ExecSpec, who *oc
 		return nil, fault.NotSupported("privileged exec is not supported for jails")
 	}
 	p := oci.ExecProcess(container, spec, who)
+	p.User.Umask = container.User.Umask
 	return &p, nil
 }
 

@@ -17,6 +17,7 @@ import (
 	"satld/internal/loop"
 	"satld/internal/priority"
 	"satld/jail/internal/oci"
+	"satld/jail/internal/umask"
 	"satld/jail/reap"
 	"satld/jail/shim"
 )
@@ -141,9 +142,9 @@ func launch(argv []string, input []byte, out *os.File) (pid int, err error) {
 		return 0, fmt.Errorf("create input pipe of probe: %w", err)
 	}
 	defer in.Close()
-	pid, err = reap.Start(argv, &syscall.ProcAttr{
-		Env: os.Environ(), Files: []uintptr{in.Fd(), out.Fd(), out.Fd()},
-		Sys: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}, // a probe is useless without the daemon
+	sys := syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // a probe is useless without the daemon
+	pid, _, err = umask.Start(umask.Self, sys, func(sys *syscall.SysProcAttr) (int, error) {
+		return reap.Start(argv, &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{in.Fd(), out.Fd(), out.Fd()}, Sys: sys})
 	})
 	if err != nil {
 		feed.Close()

@@ -232,7 +232,10 @@ func (e entrance) become(path string) error {
 	if err == nil {
 		err = syscall.Setuid(int(p.User.UID))
 	}
-	syscall.Umask(0o077) // ocijail ignores a configured one
+	syscall.Umask(0o077)
+	if p.User.Umask != nil { // ocijail ignores it; this stands in for satld's trace, which needs FreeBSD's kernel
+		syscall.Umask(int(*p.User.Umask))
+	}
 	if err == nil {
 		err = unix.CloseRange(3, 1<<31-1, unix.CLOSE_RANGE_CLOEXEC)
 	}
