@@ -125,7 +125,7 @@ func New(ctx context.Context, cfg Config) (*Redirector, error) {
 }
 
 func (r *Redirector) pfctl(ctx context.Context, c call) (string, error) {
-	return r.run(ctx, command.Command{Argv: append([]string{"pfctl"}, c.args...), Stdin: c.stdin})
+	return r.run(ctx, command.Command{Argv: append([]string{"pfctl"}, c.args...), Stdin: c.stdin, Urgent: true})
 }
 
 // Apply replaces the contents of the anchors with rules. Applying the same rules again is a

@@ -52,6 +52,7 @@ type Command struct {
 
 	Attr    *syscall.SysProcAttr // may be nil
 	Lingers bool                 // its children may keep its output open, which is no failure
+	Urgent  bool                 // traffic waits for it, so it keeps the priority of satld
 }
 
 // New returns a Command without input.
@@ -140,7 +141,9 @@ func run(ctx context.Context, c Command) (string, error) {
 	}
 	err := cmd.Start()
 	if err == nil {
-		defer priority.Tool(cmd.Process)()
+		if !c.Urgent {
+			defer priority.Tool(cmd.Process)()
+		}
 		done := make(chan error, 1)
 		go func() { done <- cmd.Wait() }()
 		select {
