@@ -11,11 +11,11 @@ import (
 
 // Established counts the open TCP connections for which counts is true.
 func (r *Redirector) Established(ctx context.Context, counts func(redirect.Connection) bool) (int, error) {
-	out, err := r.pfctl(ctx, call{args: []string{"-ss", "-vv"}})
+	states, err := r.listStates(ctx)
 	if err != nil {
 		return 0, fmt.Errorf("list pf states: %w", err)
 	}
-	return established(parseStates(out), counts), nil
+	return established(states, counts), nil
 }
 
 func established(states []pfState, counts func(redirect.Connection) bool) (n int) {

@@ -174,8 +174,7 @@ const (
 	maxKills    = 4 // concurrent calls
 )
 
-// Cut kills the states that the flows select. Normally it calls pfctl(8) only once, to
-// list all states.
+// Cut kills the states that the flows select. Normally it starts no process.
 func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 	if len(flows) == 0 || r.cfg.CheckOnly {
 		return nil
@@ -189,11 +188,10 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 	}
 	h := redirect.HostView{Subnets: subnets, Local: func(a netip.Addr) bool { return slices.Contains(addrs, a) }}
 	return handshake.Spare(ctx, func(spare bool) (bool, error) {
-		out, err := r.pfctl(ctx, call{args: []string{"-ss", "-vv"}})
+		states, err := r.listStates(ctx)
 		if err != nil {
 			return false, fmt.Errorf("list pf states: %w", err)
 		}
-		states := parseStates(out)
 		spared := spare && spareHalfOpen(states, flows, h)
 		return spared, r.cutStates(ctx, states, flows, h)
 	})

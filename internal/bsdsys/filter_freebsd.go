@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"net/netip"
 	"slices"
 	"unsafe"
@@ -223,4 +224,30 @@ func (kernel) SetTable(_ context.Context, anchor, name string, entries []string)
 	}
 	_, err := callTable("DIOCRSETADDRS", 69, anchor, name, list)
 	return err
+}
+
+// ExportStates returns all states of pf, each as a struct pf_state_export of at least this version.
+func ExportStates(version uint64) ([]byte, error) {
+	// The kernel silently stops at the first hash bucket that does not fit, so this much must stay free.
+	const spare = 64 << 10
+	r := struct { // pfioc_states_v2
+		size    int32
+		version uint64
+		data    *byte
+	}{version: version}
+	var states []byte
+	for { // without a buffer, it returns the size
+		if err := callFilter("DIOCGETSTATESV2", 93, &r); err != nil {
+			return nil, err
+		}
+		if int(r.size)+spare <= len(states) {
+			return states[:r.size], nil
+		}
+		size := int(r.size) + int(r.size)/8 + 2*spare
+		if r.size < 0 || size > math.MaxInt32 {
+			return nil, errors.New("/dev/pf: DIOCGETSTATESV2: too many states")
+		}
+		states = make([]byte, size)
+		r.size, r.data = int32(size), &states[0] //nolint:gosec // checked above
+	}
 }

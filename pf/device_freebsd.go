@@ -18,3 +18,5 @@ func killStates(ids []uint64, creators []uint32) (killed int, err error) {
 	}
 	return killed, nil
 }
+
+func exportStates() ([]byte, error) { return bsdsys.ExportStates(exportVersion) }
