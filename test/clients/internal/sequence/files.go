@@ -52,11 +52,8 @@ func (p *Project) Files(at Place) map[string]string {
 			continue
 		}
 		text += "  " + s.Name + ":\n    " + strings.Join(s.keys(at, at.FirstPort+i), "\n    ") + "\n"
-		if slices.Contains(s.volumes, "named") {
-			volumes = append(volumes, s.Name+": {}")
-		}
-		if slices.Contains(s.volumes, "shared") {
-			volumes = append(volumes, "shared: {}")
+		for _, name := range s.namedVolumes() {
+			volumes = append(volumes, name+": {}")
 		}
 		if s.build {
 			files[s.Name+"/Dockerfile"] = "FROM witness:1\nCOPY version /version\n"
@@ -112,4 +109,16 @@ func (s *Service) keys(at Place, port int) []string {
 	add("links: [%s]", links...)
 	add("depends_on: {%s}", needs...)
 	return lines
+}
+
+// namedVolumes returns the sorted names that the service's volumes have in the file.
+func (s *Service) namedVolumes() (names []string) {
+	if slices.Contains(s.volumes, "named") {
+		names = append(names, s.Name)
+	}
+	if slices.Contains(s.volumes, "shared") {
+		names = append(names, "shared")
+	}
+	slices.Sort(names)
+	return names
 }

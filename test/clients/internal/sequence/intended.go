@@ -36,6 +36,7 @@ var intended = []intention{
 	{"`run` needs a running service that has changed in the file", "replaces it", "leaves it as it is, and warns", noLoss, nil},
 	{"`down` without names", "leaves orphans and the services of inactive profiles running", "removes them too, and keeps their named volumes", release, removesWholeStack},
 	{"`pull` with `pull_policy: missing`", "skips an image that it has, unless the tag is `latest`", "pulls it, for the next `up`", release, nil},
+	{"no container has used a named volume yet, as after `run --no-deps`", "may have created it, empty", "creates it with the first one, on its node", severalNodes, createsVolumesLate},
 	{"a tag has moved, and there is no `pull_policy`", "keeps the local image", "asks the registry with each `up`, and gives all nodes that image", severalNodes, nil},
 }
 
@@ -79,6 +80,20 @@ func survivesMigration(e evidence) bool {
 	// How far the other services get before the failure is a race, but satl must leave none down.
 	wentDown := e.before.satl.Get(Runs, e.Subject) != "" && e.satl.Get(Runs, e.Subject) == ""
 	return !wentDown
+}
+
+// createsVolumesLate covers the volumes that only Docker has after a first command that starts no service.
+func createsVolumesLate(e evidence) bool {
+	if e.Aspect != Volumes || e.before.satl != nil || !e.step.Is("run") || !slices.Contains(e.step.Args, "--no-deps") {
+		return false
+	}
+	var used []string
+	for _, s := range e.before.project.Services {
+		if slices.Contains(e.step.Args, s.Name) {
+			used = s.namedVolumes()
+		}
+	}
+	return e.Satl == strings.Join(used, ", ")
 }
 
 func removesWholeStack(e evidence) bool {

@@ -58,6 +58,7 @@ func TestParseNamesMistakes(t *testing.T) {
 func TestJudge(t *testing.T) {
 	const (
 		up      = "service m migration; service a completed=m; service b restart=no; compose up | started m: 1 | runs a: 1; "
+		alone   = "service a volume=named; service b volume=named started=a; compose run --no-deps b"
 		failing = up + "edit m code=1; compose up"
 	)
 	for _, c := range []struct{ name, steps, docker, satl, want string }{
@@ -72,6 +73,9 @@ func TestJudge(t *testing.T) {
 		{"ignored policy", up + "compose up | runs b: 1; crash b", "", "runs b: 1", "runs b"},
 		{"whole stack", up + "compose down", "runs a: 1", "", ""},
 		{"more than was named", up + "compose down b", "runs a: 1", "", "runs a"},
+		{"unused volume", alone, "volumes: a, b", "volumes: b", ""},
+		{"used volume", alone, "volumes: a, b", "", "volumes"},
+		{"lost volume", alone + "; compose up; compose run --no-deps b", "volumes: a, b", "volumes: b", "volumes"},
 		{"same migration", up + "compose up", "started m: 1", "", ""},
 		{"new migration", up + "compose up", "started m: 2", "", "started m"},
 		{"migration after down", up + "compose down -v; compose up", "started m: 1", "", "started m"},
