@@ -368,6 +368,11 @@ func (c *controller) Condition(state api.TaskState) (cond condition.Condition, t
 				cond.StartLimit, text = rec.Probing().StartTimeout, long
 			}
 			text = cmp.Or(cond.Explain(""), text)
+			if c.task().ServiceAnnotations.Labels[swarmspec.LabelStack] != "" { // other tasks save this write to the store
+				ctr.mu.Lock()
+				cond.PID = ctr.pid
+				ctr.mu.Unlock()
+			}
 		}
 	}
 	if w := c.waiting.Load(); w != nil {

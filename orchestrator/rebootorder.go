@@ -8,6 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/condition"
 	"satld/internal/depends"
 	"satld/internal/storepeek"
 )
@@ -18,7 +19,7 @@ import (
 const (
 	// turnLimit is how long a prepared task waits for loose dependencies that are starting.
 	turnLimit = 30 * time.Second
-	// turnStep is the time that a dependency gets for a step that nothing reports: to get a node, or to start its process.
+	// turnStep is the time that a dependency has to get a node.
 	turnStep = 2 * time.Second
 	// turnPoll is the time between two looks, because the events of other services cause none.
 	turnPoll = 250 * time.Millisecond
@@ -62,7 +63,7 @@ func (s *snapshot) isComing(d depends.Dependency, waited time.Duration) (coming 
 		if !isLive(t) {
 			continue
 		}
-		hasProcess := t.Status.State == api.TaskStateStarting && s.now.Sub(since(t)) >= turnStep
+		hasProcess := t.Status.State == api.TaskStateStarting && condition.Of(t).PID != 0
 		switch {
 		case t.Status.State == api.TaskStateRunning, hasProcess && d.Condition == depends.Started:
 			return false

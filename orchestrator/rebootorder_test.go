@@ -17,14 +17,14 @@ import (
 func TestDependenciesOfARestart(t *testing.T) {
 	const reboot, crash = condition.TextMachineRestarted, "task: non-zero exit (1)"
 	plain, optional := labels(depends.LabelCompose, "db:service_started:false"), labels(depends.LabelCompose, "db:service_healthy:false:optional")
-	slow, broken := script{prepare: 10 * time.Second, start: 10 * time.Second}, script{reject: "no such image"}
+	slow, broken := script{prepare: 10 * time.Second, start: 10 * time.Second, pid: 7}, script{reject: "no such image"}
 	for name, c := range map[string]struct {
 		needs func(*api.ServiceSpec)
 		end   string
 		db    script
 		wait  time.Duration
 	}{
-		"reboot, plain":    {plain, reboot, slow, slow.prepare + turnStep},
+		"reboot, plain":    {plain, reboot, slow, slow.prepare},
 		"reboot, optional": {optional, reboot, slow, slow.prepare + slow.start},
 		"reboot, healthy":  {labels(LabelAfter, "db"), reboot, script{start: time.Minute}, time.Minute},
 		"reboot, broken":   {plain, reboot, broken, 0},

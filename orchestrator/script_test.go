@@ -22,6 +22,8 @@ type script struct {
 	err      string        // Status.Err when it ends
 	code     int32
 	stop     time.Duration // time from the order to stop until it ends
+
+	pid int // reported while it starts, as in a stack
 }
 
 // good returns the script of a task that starts in a second and keeps running.

@@ -160,6 +160,9 @@ func (s *sim) step(t *api.Task) time.Duration {
 		}
 		due = now
 		status.State, status.Message = api.TaskStateStarting, "starting"
+		if b.script.pid != 0 {
+			condition.Condition{Health: condition.Pending, PID: b.script.pid}.Put(status)
+		}
 	case t.Status.State == api.TaskStateStarting && b.script.start >= 0:
 		due = b.at.Add(b.script.start)
 		status.State, status.Message = api.TaskStateRunning, "started"

@@ -39,6 +39,9 @@ type Condition struct {
 	Starved    bool          `json:",omitzero"` // its probes are slow, and other work on its node keeps it or satld from the CPUs
 	Waived     bool          `json:",omitzero"` // it runs without the HEALTHCHECK of its image, which has never passed in its service
 
+	// PID is that of a stack's task which runs but has yet to pass its probe. Other services may wait only for its start.
+	PID int `json:",omitzero"`
+
 	// NoListener means that a task with the preset has no socket on which clients could reach it. False may mean unknown.
 	NoListener bool `json:",omitzero"`
 

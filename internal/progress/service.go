@@ -3,6 +3,7 @@
 package progress
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -14,9 +15,6 @@ import (
 	"satld/internal/depends"
 	"satld/internal/rolloutstate"
 )
-
-// startLag is how long a created container may take to start. Its node reports nothing more until a probe has passed.
-const startLag = time.Second
 
 // Service follows a service from one Sight to the next.
 type Service struct {
@@ -97,7 +95,7 @@ func (s Sight) Started() bool {
 		switch t.Status.State {
 		case swarm.TaskStateStarting, swarm.TaskStateRunning:
 			wanted := t.DesiredState == swarm.TaskStateRunning || t.DesiredState == swarm.TaskStateComplete
-			hasProcess := t.Status.State == swarm.TaskStateRunning || s.Now.Sub(t.Status.Timestamp) > startLag
+			hasProcess := t.Status.State == swarm.TaskStateRunning || cmp.Or(t.Status.ContainerStatus, &swarm.ContainerStatus{}).PID != 0
 			return wanted && hasProcess
 		case swarm.TaskStateComplete, swarm.TaskStateFailed:
 			return t.Status.Timestamp.After(s.Now.Add(-s.Waited))

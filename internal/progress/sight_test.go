@@ -150,11 +150,13 @@ func TestConditions(t *testing.T) {
 	for name, c := range map[string]struct {
 		states                  []swarm.TaskState
 		update                  swarm.UpdateState
+		pid                     int
 		started, healthy, stuck bool
 	}{
 		"no node":                {states: []swarm.TaskState{"pending"}, stuck: true},
 		"a long pull":            {states: []swarm.TaskState{"preparing"}},
-		"a slow recovery":        {states: []swarm.TaskState{"starting"}, started: true},
+		"a slow runtime":         {states: []swarm.TaskState{"starting"}},
+		"a slow recovery":        {states: []swarm.TaskState{"starting"}, pid: 7, started: true},
 		"crashes":                {states: []swarm.TaskState{"failed", "starting"}, started: true, stuck: true},
 		"half of an update":      {states: []swarm.TaskState{"running", "starting"}, update: "updating", started: true},
 		"one replica is missing": {states: []swarm.TaskState{"running", "starting"}, started: true, healthy: true},
@@ -163,7 +165,8 @@ func TestConditions(t *testing.T) {
 		s.Service.Spec.Mode.Replicated = &swarm.ReplicatedService{Replicas: new(uint64(2))}
 		s.Service.UpdateStatus = &swarm.UpdateStatus{State: c.update}
 		for _, state := range c.states {
-			s.Tasks = append(s.Tasks, swarm.Task{DesiredState: "running", Status: swarm.TaskStatus{State: state, Timestamp: now.Add(-time.Minute)}})
+			status := swarm.TaskStatus{State: state, Timestamp: now.Add(-time.Minute), ContainerStatus: &swarm.ContainerStatus{PID: c.pid}}
+			s.Tasks = append(s.Tasks, swarm.Task{DesiredState: "running", Status: status})
 		}
 		if s.Started() != c.started || s.Healthy() != c.healthy || s.Stuck() != c.stuck {
 			t.Errorf("%s: started %t, healthy %t, stuck %t", name, s.Started(), s.Healthy(), s.Stuck())

@@ -18,6 +18,7 @@ import (
 
 	"satld/api/internal/httpx"
 	"satld/cluster/objects"
+	"satld/internal/condition"
 	"satld/internal/fault"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -145,6 +146,9 @@ func (v taskView) render(t *api.Task, now time.Time) (swarm.Task, error) {
 		}
 	}
 	out.Labels = shown
+	if c := out.Status.ContainerStatus; c != nil && t.Status.State == api.TaskStateStarting {
+		c.PID = cmp.Or(c.PID, condition.Of(t).PID)
+	}
 	out.Status.Err = fault.Line(orchestrator.ErrorOf(t))
 	out.Status.Message = cmp.Or(orchestrator.DelayText(t, now), out.Status.Message)
 	if swarmspec.CanaryOf(t) != swarmspec.NoCanary && t.Status.State == api.TaskStateRunning && t.DesiredState == api.TaskStateRunning {
