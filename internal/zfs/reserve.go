@@ -91,19 +91,19 @@ func (d Datasets) MakeRoom(ctx context.Context) error {
 // a program that keeps writing must not get the whole reserve.
 const maxReleases = 3
 
-// release implements MakeRoom, and returns the free space.
-func (d Datasets) release(ctx context.Context) (free int64, err error) {
+// release implements MakeRoom, and returns what is left of the reserve.
+func (d Datasets) release(ctx context.Context) (reservation, error) {
 	for step := 0; ; step++ {
 		r, err := d.reservation(ctx, d.reserve())
 		if err != nil || r.free >= Room/2 {
-			return r.free, err
+			return r, err
 		}
 		if r.size == 0 || step == maxReleases {
-			return r.free, nil
+			return r, nil
 		}
 		left := max(r.size-Room, 0)
 		if err := d.setReserve(ctx, left); err != nil {
-			return 0, err
+			return r, err
 		}
 		slog.Warn("pool is full: released a part of the reserve", "dataset", d.reserve(), "left", left)
 	}
@@ -148,11 +148,14 @@ func (d Datasets) keepWritable(ctx context.Context, state string) (inherited int
 	case r.unused > 2*Room: // files were deleted, or a snapshot has taken them over
 		unused = Room
 	case r.unused < Room/4 && r.free < Tight:
-		free, err := d.release(ctx)
-		if err != nil || free < Room/2 {
+		reserve, err := d.release(ctx)
+		if err != nil || reserve.free < Room/2 {
 			return 0, err
 		}
-		unused = min(Room, free*3/4)
+		if reserve.size < Room {
+			return 0, nil // tasks need the little that is left, as in a small quota
+		}
+		unused = min(Room, reserve.free*3/4)
 	default:
 		return 0, nil
 	}

@@ -45,6 +45,7 @@ func TestKeepReserve(t *testing.T) {
 	for name, c := range map[string]struct{ before, after space }{
 		"large pool":               {space{free: 50000}, space{free: 48976, reserve: 1024}},
 		"small pool":               {space{free: 1000}, space{free: 900, reserve: 100}},
+		"small quota":              {space{free: 90}, space{free: 90}},
 		"the pool fills":           {space{free: 300, reserve: 1024}, space{free: 300, reserve: 1024}},
 		"fixed reservation":        {space{free: 3600, state: 400}, space{free: 3600, reserve: 400}},
 		"fixed, in a full pool":    {space{state: 410, written: 10}, space{free: 16, reserve: 352, state: 42, written: 10, mark: 42}},
