@@ -23,8 +23,7 @@ const (
 	MaxReserve = 1 << 30
 	// Room is the free space that a starting task, or the state directory, gets once it has less than half of that.
 	Room = 32 << 20
-	// Tight is the free space below which the state directory has a refreservation. It has none otherwise, because
-	// each snapshot would need as much free space again as the dataset has new data.
+	// Tight is the free space below which even a large state directory gets a refreservation.
 	Tight = 256 << 20
 
 	// ownProperty repeats a refreservation that satld has set, to tell it from the operator's.
@@ -132,8 +131,8 @@ func (d Datasets) KeepReserve(ctx context.Context, state string) (tight bool, er
 	return r.free < Tight, errors.Join(stateErr, err)
 }
 
-// keepWritable makes the refreservation of the state's dataset follow its data while the pool is tight. With 5 GiB
-// of data, that is 5 GiB + Room. inherited is what it has freed of the fixed one that a new dataset has.
+// keepWritable makes the refreservation of the state's dataset follow its data. With 300 MiB of data,
+// that is 300 MiB + Room. inherited is what it has freed of the fixed one that a new dataset has.
 func (d Datasets) keepWritable(ctx context.Context, state string) (inherited int64, err error) {
 	r, err := d.reservation(ctx, state)
 	if err != nil {
@@ -142,12 +141,14 @@ func (d Datasets) keepWritable(ctx context.Context, state string) (inherited int
 	if !r.marked && r.size > MaxReserve {
 		return 0, nil // the operator's
 	}
+	// With a refreservation, a snapshot needs as much free space again as the dataset has written.
+	wanted := r.written < MaxReserve || r.free < Tight
 	var unused, size int64
 	switch {
-	case r.free >= Tight && r.size > 0: // it needs none
+	case !wanted && r.size > 0: // remove it
 	case r.unused > 2*Room: // files were deleted, or a snapshot has taken them over
 		unused = Room
-	case r.unused < Room/4 && r.free < Tight:
+	case wanted && r.unused < Room/4:
 		reserve, err := d.release(ctx)
 		if err != nil || reserve.free < Room/2 {
 			return 0, err

@@ -43,11 +43,11 @@ func (s *space) run(_ context.Context, c command.Command) (string, error) {
 
 func TestKeepReserve(t *testing.T) {
 	for name, c := range map[string]struct{ before, after space }{
-		"large pool":               {space{free: 50000}, space{free: 48976, reserve: 1024}},
-		"small pool":               {space{free: 1000}, space{free: 900, reserve: 100}},
+		"large pool":               {space{free: 50000, written: 5000}, space{free: 48976, reserve: 1024, written: 5000}},
+		"small pool":               {space{free: 300}, space{free: 270, reserve: 30}},
 		"small quota":              {space{free: 90}, space{free: 90}},
-		"the pool fills":           {space{free: 300, reserve: 1024}, space{free: 300, reserve: 1024}},
-		"fixed reservation":        {space{free: 3600, state: 400}, space{free: 3600, reserve: 400}},
+		"small state":              {space{free: 300, reserve: 1024}, space{free: 268, reserve: 1024, state: 32, mark: 32}},
+		"fixed reservation":        {space{free: 3632, state: 400}, space{free: 3600, reserve: 400, state: 32, mark: 32}},
 		"fixed, in a full pool":    {space{state: 410, written: 10}, space{free: 16, reserve: 352, state: 42, written: 10, mark: 42}},
 		"fixed, and outgrown":      {space{free: 200, reserve: 500, state: 1024, written: 5000}, space{free: 168, reserve: 500, state: 5032, written: 5000, mark: 5032}},
 		"large state, full pool":   {space{reserve: 500, written: 5000}, space{free: 8, reserve: 468, state: 5024, written: 5000, mark: 5024}},
