@@ -47,7 +47,7 @@ func (d *daemon) keepReserve(ctx context.Context) {
 // stateIsTight reports whether the state directory is on ZFS and short of space. It starts no process.
 func (d *daemon) stateIsTight() bool {
 	u, err := meter.Stat(d.cfg.StateDir)
-	return err == nil && u.Pooled && u.Free < zfs.Tight+zfs.Room
+	return err == nil && u.Pooled && u.Free < zfs.Tight+zfs.MaxShare
 }
 
 // stateDataset returns the dataset of the state directory, or "" if that is not one of satld's.

@@ -21,8 +21,11 @@ const (
 	Containers = "containers"
 	// MaxReserve is the size of the reserve in a large pool.
 	MaxReserve = 1 << 30
-	// Room is the free space that a starting task, or the state directory, gets once it has less than half of that.
+	// Room is the free space that a starting task gets once it has less than half of that.
 	Room = 32 << 20
+	// MaxShare is the space that the state directory keeps for itself. ZFS charges pending writes at 24 times their
+	// size, so Room would not be enough for the store.
+	MaxShare = 256 << 20
 	// Tight is the free space below which even a large state directory gets a refreservation.
 	Tight = 256 << 20
 
@@ -122,6 +125,9 @@ func (d Datasets) KeepReserve(ctx context.Context, state string) (tight bool, er
 	if err != nil {
 		return false, errors.Join(stateErr, err)
 	}
+	if stateErr != nil {
+		inherited = 0
+	}
 	inherited = min(inherited, r.free-Room/2) // ZFS refuses to reserve the last bytes
 	want := max(ReserveFor(r.size+r.free), min(r.size+inherited, MaxReserve))
 	if want >= r.size+Room/2 {
@@ -131,8 +137,8 @@ func (d Datasets) KeepReserve(ctx context.Context, state string) (tight bool, er
 	return r.free < Tight, errors.Join(stateErr, err)
 }
 
-// keepWritable makes the refreservation of the state's dataset follow its data. With 300 MiB of data,
-// that is 300 MiB + Room. inherited is what it has freed of the fixed one that a new dataset has.
+// keepWritable makes the refreservation of the state's dataset follow its data, with a third of all that is reserved
+// on top: for 300 MiB of data and a reserve of 450 MiB, that is 300 + 150 MiB. inherited is what goes back to the reserve.
 func (d Datasets) keepWritable(ctx context.Context, state string) (inherited int64, err error) {
 	r, err := d.reservation(ctx, state)
 	if err != nil {
@@ -141,31 +147,47 @@ func (d Datasets) keepWritable(ctx context.Context, state string) (inherited int
 	if !r.marked && r.size > MaxReserve {
 		return 0, nil // the operator's
 	}
-	// With a refreservation, a snapshot needs as much free space again as the dataset has written.
-	wanted := r.written < MaxReserve || r.free < Tight
-	var unused, size int64
-	switch {
-	case !wanted && r.size > 0: // remove it
-	case r.unused > 2*Room: // files were deleted, or a snapshot has taken them over
-		unused = Room
-	case wanted && r.unused < Room/4:
-		reserve, err := d.release(ctx)
-		if err != nil || reserve.free < Room/2 {
-			return 0, err
-		}
-		if reserve.size < Room {
-			return 0, nil // tasks need the little that is left, as in a small quota
-		}
-		unused = min(Room, reserve.free*3/4)
-	default:
-		return 0, nil
-	}
-	if unused > 0 {
-		size = r.written + unused
-	}
-	_, err = d.Call(ctx, "set", fmt.Sprint("refreservation=", size), fmt.Sprint(ownProperty, "=", size), state)
-	if err != nil || r.marked {
+	reserve, err := d.reservation(ctx, d.reserve())
+	if err != nil {
 		return 0, err
 	}
-	return max(r.unused-unused, 0), nil
+	share := min(MaxShare, (reserve.size+r.unused)/3)
+	// With a refreservation, a snapshot needs as much free space again as the dataset has written.
+	wanted := r.written < MaxReserve || r.free < Tight
+	switch {
+	case !wanted && r.size > 0:
+		return r.unused, d.setShare(ctx, state, 0)
+	case !wanted, share < Room: // tasks need the little that is left, as in a small quota
+		return 0, nil
+	case !r.marked && r.unused > share: // the fixed one of a new dataset
+		return r.unused - share, d.setShare(ctx, state, r.written+share)
+	case r.unused > MaxShare+Room: // files were deleted, or a snapshot has taken them over
+		return 0, d.setShare(ctx, state, r.written+share)
+	case r.unused < share/2:
+		return 0, d.growShare(ctx, state, share-r.unused)
+	}
+	return 0, nil
+}
+
+// growShare reserves more bytes for the state's dataset. In a tight pool, they come from the reserve.
+func (d Datasets) growShare(ctx context.Context, state string, more int64) error {
+	reserve, err := d.release(ctx)
+	if err != nil || reserve.free < Room/2 {
+		return err
+	}
+	if reserve.free < Tight+more {
+		if err := d.setReserve(ctx, max(reserve.size-more, 0)); err != nil {
+			return err
+		}
+	}
+	r, err := d.reservation(ctx, state) // other programs may have taken some
+	if err != nil {
+		return err
+	}
+	return d.setShare(ctx, state, r.written+r.unused+min(more, r.free*3/4))
+}
+
+func (d Datasets) setShare(ctx context.Context, state string, size int64) error {
+	_, err := d.Call(ctx, "set", fmt.Sprint("refreservation=", size), fmt.Sprint(ownProperty, "=", size), state)
+	return err
 }
