@@ -8,6 +8,7 @@ import (
 	"path"
 	"strconv"
 	"strings"
+	"time"
 
 	"satld/internal/command"
 	"satld/internal/diskspace"
@@ -22,11 +23,15 @@ type dataset struct {
 	data, snapshots, reserved int64 // parts of used
 }
 
+// listTimeout limits a call of zfs(8). A full pool answers late.
+const listTimeout = 30 * time.Second
+
 const datasetColumns = "name,used,available,quota,refquota,usedbydataset,usedbysnapshots,usedbyrefreservation"
 
 // listDatasets returns at least one dataset, parents first.
 func listDatasets(ctx context.Context, run command.Runner, args ...string) (list []dataset, err error) {
-	out, err := run(ctx, command.New(append([]string{"zfs", "list", "-Hp", "-t", "filesystem,volume", "-o", datasetColumns}, args...)...))
+	argv := append([]string{"zfs", "list", "-Hp", "-t", "filesystem,volume", "-o", datasetColumns}, args...)
+	out, err := run(ctx, command.Command{Argv: argv, Timeout: listTimeout})
 	if err != nil {
 		return nil, err
 	}
