@@ -142,7 +142,7 @@ func run(ctx context.Context, c Command) (string, error) {
 	err := cmd.Start()
 	if err == nil {
 		if !c.Urgent {
-			defer priority.Tool(cmd.Process)()
+			defer priority.Tool(ctx, cmd.Process)()
 		}
 		done := make(chan error, 1)
 		go func() { done <- cmd.Wait() }()

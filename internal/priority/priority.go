@@ -6,13 +6,16 @@
 // a pull or a build starve the tasks. Linux needs nothing: the containers share one cgroup, which counts as one competitor.
 package priority
 
-import "os/exec"
+import (
+	"context"
+	"os/exec"
+)
 
 // RunTool is cmd.Run with the priority that Tool gives.
-func RunTool(cmd *exec.Cmd) error {
+func RunTool(ctx context.Context, cmd *exec.Cmd) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	defer Tool(cmd.Process)()
+	defer Tool(ctx, cmd.Process)()
 	return cmd.Wait()
 }

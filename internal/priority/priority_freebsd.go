@@ -32,8 +32,9 @@ func Lower(pid int) error { return setNice(pid, taskNice()) }
 
 var toolTurns = make(turns, 1)
 
-// Tool gives the priority of tasks to a tool that has just started, except during its turns. Call ended when it has ended.
-func Tool(p *os.Process) (ended func()) {
+// Tool gives the priority of tasks to a tool that has just started, except during its turns and near the deadline of ctx.
+// Call ended when it has ended.
+func Tool(ctx context.Context, p *os.Process) (ended func()) {
 	high, low := ownNice(), taskNice()
 	if high == low {
 		return func() {}
@@ -47,8 +48,8 @@ func Tool(p *os.Process) (ended func()) {
 		}
 	}
 	set(low)
-	ctx, cancel := context.WithCancel(context.Background())
-	go toolTurns.share(ctx, func() { set(high) }, func() { set(low) })
+	ctx, cancel := context.WithCancel(ctx)
+	go toolTurns.pace(ctx, func() { set(high) }, func() { set(low) })
 	return cancel
 }
 

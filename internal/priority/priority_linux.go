@@ -2,7 +2,10 @@
 
 package priority
 
-import "os"
+import (
+	"context"
+	"os"
+)
 
 // Raise does nothing on Linux.
 func Raise() error { return nil }
@@ -11,7 +14,7 @@ func Raise() error { return nil }
 func Lower(int) error { return nil }
 
 // Tool does nothing on Linux.
-func Tool(*os.Process) (ended func()) { return func() {} }
+func Tool(context.Context, *os.Process) (ended func()) { return func() {} }
 
 // Lowered returns argv on Linux.
 func Lowered(argv []string) []string { return argv }

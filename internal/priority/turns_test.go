@@ -51,3 +51,17 @@ func TestToolsTakeTurns(t *testing.T) {
 		stuck.Wait()
 	})
 }
+
+func TestToolIsRaisedBeforeItsDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		taken, begun := make(turns, 1), time.Now()
+		taken <- struct{}{}
+		var after time.Duration
+		taken.pace(ctx, func() { after = time.Since(begun) }, func() { t.Error("it was lowered") })
+		if after != 5*time.Second {
+			t.Errorf("raised after %v", after)
+		}
+	})
+}

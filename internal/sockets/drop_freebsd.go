@@ -69,7 +69,7 @@ func DropInJail(ctx context.Context, jail string, conns []Conn) error {
 	cmd.Args, cmd.Stdin, cmd.Env = []string{dropName}, bytes.NewReader(input), []string{"GOGC=off", "GOMAXPROCS=1"}
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
-	if err := priority.RunTool(cmd); err != nil {
+	if err := priority.RunTool(ctx, cmd); err != nil {
 		return fmt.Errorf("reset connections of jail %s: %w: %s", jail, err, bytes.TrimSpace(stderr.Bytes()))
 	}
 	return nil

@@ -44,7 +44,7 @@ func runInJail(ctx context.Context, self []string, jid int) (sockets, error) {
 	cmd.Stdin, cmd.Stderr = theirs, &stderr
 	// The jail can see the process, so it inherits no environment. It is too short-lived to gain from threads or garbage collection.
 	cmd.Env = []string{"GOGC=off", "GOMAXPROCS=1"}
-	if err := priority.RunTool(cmd); err != nil {
+	if err := priority.RunTool(ctx, cmd); err != nil {
 		return nil, fmt.Errorf("%s: %w: %s", cmd, cmp.Or(context.Cause(ctx), err), bytes.TrimSpace(stderr.Bytes()))
 	}
 	theirs.Close()
