@@ -62,9 +62,9 @@ func Expired(begun time.Time, d time.Duration) bool {
 
 // Pause sleeps between two checks of a condition, the last of which began at
 // looked. It sleeps four times as long as that check took, but between 20 ms
-// and 500 ms, to leave the processors to the code under test.
+// and 500 ms (both stretched), to leave the processors to the code under test.
 func Pause(looked time.Time) {
-	time.Sleep(min(max(4*time.Since(looked), 20*time.Millisecond), 500*time.Millisecond))
+	time.Sleep(min(max(4*time.Since(looked), Stretched(20*time.Millisecond)), Stretched(500*time.Millisecond)))
 }
 
 // factor parses /proc/loadavg: three load averages, runnable/total tasks, and a

@@ -46,7 +46,11 @@ func TestSatlCompose(t *testing.T) {
 	harness.Parallel(t)
 	d := harness.NewSite(t, 1).Nodes[0]
 	file, env := filepath.Join(d.Dir, "compose.yaml"), filepath.Join(d.Dir, ".env")
-	harness.WriteFile(t, file, composeProject)
+	project, hasLimits := composeProject, harness.OnLinux(t, "a node that is a jail may not set limits")
+	if !hasLimits {
+		project = strings.Replace(project, "mem_limit: 64m", "", 1)
+	}
+	harness.WriteFile(t, file, project)
 	compose := func(code int, want string, args ...string) string {
 		t.Helper()
 		out, got := d.Satl(append([]string{"compose", "-f", file}, args...)...)
@@ -74,8 +78,8 @@ func TestSatlCompose(t *testing.T) {
 		t.Errorf("logs of web: %s", out)
 	}
 	before := d.Service("shop_web").Spec.TaskTemplate
-	if got := before.Resources.Limits.MemoryBytes; got != 64<<20 {
-		t.Errorf("memory limit %d", got)
+	if hasLimits && before.Resources.Limits.MemoryBytes != 64<<20 {
+		t.Errorf("memory limit %d", before.Resources.Limits.MemoryBytes)
 	}
 
 	compose(0, "Creating service shop_tool", "--profile", "debug", "up", "-d")

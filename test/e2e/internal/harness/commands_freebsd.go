@@ -19,7 +19,7 @@ const hostCommands = `awk cat chmod chown cp cut date dd echo env false find gre
 var busyboxScripts = map[string]string{
 	"busybox": `exec "$@"`,
 	"usleep":  `exec sleep "$1e-6"`,
-	"stat":    `format=$(echo "$2" | sed 's/%a/%Lp/g; s/%s/%z/g'); shift 2; exec /libexec/stat -f "$format" "$@"`,
+	"stat":    `format=$(echo "$2" | sed 's/%a/@%Mp%Lp/; s/%s/%z/'); shift 2; out=$(/libexec/stat -f "$format" "$@") && echo "$out" | sed -E 's/@0?//'`,
 	"ping":    `exec /libexec/ping $(echo "$*" | sed 's/-W /-t /')`,
 }
 

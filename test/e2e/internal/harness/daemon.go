@@ -196,7 +196,7 @@ func (d *Daemon) Start() {
 		case err := <-d.exited:
 			d.exited <- err
 			d.T.Fatalf("satld exited during its start: %v\n%s", err, d.logTail())
-		case <-time.After(20 * time.Millisecond):
+		case <-time.After(testutil.Stretched(20 * time.Millisecond)):
 		}
 	}
 }

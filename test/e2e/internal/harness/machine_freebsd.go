@@ -112,7 +112,7 @@ func (freeBSD) enter(d *Daemon) []string { return []string{"jexec", d.Netns} }
 
 // A dying jail keeps its root in use, sometimes for minutes.
 func (freeBSD) cleanupMayPass(output string, since time.Time) bool {
-	return strings.Contains(output, "dying") && !testutil.Expired(since, time.Minute)
+	return strings.Contains(output, "cleanup is incomplete") && !testutil.Expired(since, 4*time.Minute)
 }
 
 func (freeBSD) mounts(d *Daemon) (lines []string, _ error) {

@@ -55,7 +55,7 @@ func (d *Daemon) UpdateStatus(service string) (state, message string) {
 func (d *Daemon) AwaitUpdate(within time.Duration, service, state string) (message string) {
 	d.T.Helper()
 	var now string
-	for start := time.Now(); now != state; time.Sleep(50 * time.Millisecond) {
+	for start := time.Now(); now != state; time.Sleep(testutil.Stretched(50 * time.Millisecond)) {
 		if now, message = d.UpdateStatus(service); now != state && testutil.Expired(start, within) {
 			d.T.Fatalf("update of %s is %q (%s), want %q after %v\n%s", service, now, message, state, within, d.Docker("service", "ps", "--no-trunc", service))
 		}
