@@ -7,8 +7,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"satld/test/testutil"
 )
@@ -25,7 +27,7 @@ func (d *Daemon) ExpectSatl(code int, want, line string) {
 // its exit code.
 func (d *Daemon) Satl(args ...string) (string, int) {
 	d.T.Helper()
-	out, stderr, err := d.Client(filepath.Join(Bin, "satl"), nil, args...)
+	out, stderr, err := d.Client(filepath.Join(Bin, "satl"), nil, stretchWaits(args)...)
 	exit := new(exec.ExitError)
 	switch {
 	case err == nil:
@@ -35,6 +37,21 @@ func (d *Daemon) Satl(args ...string) (string, int) {
 	}
 	d.T.Fatalf("satl %s: %v", strings.Join(args, " "), err)
 	return "", 0
+}
+
+// stretchWaits stretches each --wait-timeout that is a test's deadline. A short one is meant to expire.
+func stretchWaits(args []string) []string {
+	const shortestDeadline = 30 * time.Second
+	args = slices.Clone(args)
+	for i := 1; i < len(args); i++ {
+		if args[i-1] != "--wait-timeout" {
+			continue
+		}
+		if d, err := time.ParseDuration(args[i]); err == nil && d >= shortestDeadline {
+			args[i] = testutil.Stretched(d).String()
+		}
+	}
+	return args
 }
 
 // Background starts a client that does not end by itself. stop kills it, as does the end of the test.
