@@ -13,9 +13,9 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/program"
 	"satld/api/satl"
 	"satld/internal/escape"
+	"satld/internal/program"
 )
 
 const (

@@ -12,12 +12,12 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
-	"satld/internal/program"
 	"satld/executor/internal/record"
 	"satld/healthcheck"
 	"satld/internal/fault"
 	"satld/internal/loop"
 	"satld/internal/oom"
+	"satld/internal/program"
 	"satld/jail"
 )
 
@@ -221,9 +221,9 @@ func (s *supervisor) createInRuntime(ctx context.Context, rec Record, root, netn
 		return 0, err
 	}
 	if pid, err = s.runtime.Create(ctx, spec); err != nil {
-if rec.TaskID != "" { // its error goes to incidents, notifications and the log
-err = program.Mask(err, rec.Args)
-}
+		if rec.TaskID != "" { // its error goes to incidents, notifications and the log
+			err = program.Mask(err, rec.Args)
+		}
 		return 0, err
 	}
 	if s.jailFirst && !rec.Host {

@@ -7,9 +7,9 @@ import (
 	"io"
 	"sync"
 
-	"satld/internal/program"
 	"satld/internal/fault"
 	"satld/internal/loop"
+	"satld/internal/program"
 	"satld/jail/internal/oci"
 )
 
@@ -47,7 +47,7 @@ func (ps *probes) RunProbe(kill context.Context, id string, argv []string, out i
 		started = func() {}
 	}
 	code, err := ps.runner.Run(kill, id, argv, out, started)
-return code, program.Mask(err, argv)
+	return code, program.Mask(err, argv)
 }
 
 // add registers a probe. abort cancels the returned context and waits for remove.

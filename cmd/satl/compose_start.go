@@ -3,9 +3,9 @@
 package main
 
 import (
-	"maps"
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/docker/cli/cli/command"

@@ -12,8 +12,8 @@ type Kind string
 // The kinds of defects, with what their Detail is.
 const (
 	Missing        Kind = "missing"
-	Unsplit        Kind = "unsplit" // the program's name includes its arguments
-	Assignment Kind = "assignment" // NAME=VALUE is in the place of the program
+	Unsplit        Kind = "unsplit"    // the program's name includes its arguments
+	Assignment     Kind = "assignment" // NAME=VALUE is in the place of the program
 	NotAFile       Kind = "not-a-file"
 	NotExecutable  Kind = "not-executable" // the mode
 	CRLF           Kind = "crlf"
@@ -42,7 +42,7 @@ func (d Defect) Explain() (cause, remedy string) {
 	case Unsplit:
 		format, remedy = "%[1]s and its arguments are given as one word", "Give each argument separately, or let a shell run the command."
 	case Assignment:
-format, remedy = "%[1]s is given as the program", "Set the variable in the environment, or let a shell run the command."
+		format, remedy = "%[1]s is given as the program", "Set the variable in the environment, or let a shell run the command."
 	case NotAFile:
 		format, remedy = "%[1]s is not a regular file", "Check the path, and what is copied or mounted there."
 	case NotExecutable:
