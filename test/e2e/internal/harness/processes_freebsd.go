@@ -66,8 +66,10 @@ func procsWhere(want func(kinfo) bool) (list []Proc) {
 			continue
 		}
 		p := Proc{Pid: int(k.Pid), Ppid: int(k.Ppid), Comm: unix.ByteSliceToString(k.Comm[:]), State: string(stateLetters[k.State])}
-		args, _ := unix.SysctlRaw("kern.proc.args", p.Pid) // it may have ended
-		p.setCommandLine(args)
+		if p.State != "Z" { // as on Linux, a zombie has no command line
+			args, _ := unix.SysctlRaw("kern.proc.args", p.Pid) // it may have ended
+			p.setCommandLine(args)
+		}
 		list = append(list, p)
 	}
 	return list
