@@ -55,16 +55,20 @@ func StoreUpdate(tx store.Tx, updated *api.Service, kind api.UpdateServiceReques
 }
 
 // Replaces reports whether an update of a service to a spec would replace any of its tasks, provided that
-// nodes accept new limits in place.
+// nodes accept new limits in place. Those of a stopped or crashed service count if it runs again.
 func Replaces(tx store.ReadTx, s *api.Service, spec *api.ServiceSpec) bool {
 	v := viewOf(tx, s.ID, "")
 	if !managed(s) {
 		return startsRun(v, spec, false)
 	}
-	return slices.ContainsFunc(v.Tasks, func(t *api.Task) bool {
-		if toldToStop(t) {
-			return false
-		}
+	wanted := slices.DeleteFunc(slices.Clone(v.Tasks), toldToStop)
+	staysEmpty := spec.GetReplicated() != nil && spec.GetReplicated().Replicas == 0
+	if len(wanted) == 0 && !staysEmpty {
+		last := swarm.NewTask(nil, s, 0, "")
+		last.Spec.Placement = spec.Task.Placement // it has no node to keep
+		wanted = append(wanted, last)
+	}
+	return slices.ContainsFunc(wanted, func(t *api.Task) bool {
 		return IsOutdated(resized(t, &spec.Task), &api.Service{Spec: *spec}, v.Nodes[t.NodeID])
 	})
 }

@@ -28,7 +28,7 @@ type Service struct {
 	forced    bool // its tasks are replaced although the spec is the same
 	renewed   bool // they are replaced to get new anonymous volumes
 	recreated bool // they are replaced on request
-	replaced  bool // they are replaced for any reason
+	replaced  bool // they are replaced for a reason of its own, and not just with a dependency
 	written   bool
 }
 
@@ -126,13 +126,13 @@ func (p *Plan) Preview(ctx context.Context, s *Service) (preview satl.Preview, e
 // foresee is Preview before the write, in the start order. It first decides whether the service restarts with a dependency.
 func (p *Plan) foresee(ctx context.Context, s *Service) (satl.Preview, error) {
 	preview, err := p.Preview(ctx, s)
+	s.replaced = preview.Restarts
 	follows := slices.ContainsFunc(s.After, func(d depends.Dependency) bool { return d.Restart && p.named(d.Name)[0].replaced })
 	lasts := !s.OneOff && s.Before.JobStatus == nil
 	if err == nil && follows && lasts && !preview.Restarts {
 		s.recreated = true
 		preview, err = p.Preview(ctx, s)
 	}
-	s.replaced = preview.Restarts
 	return preview, err
 }
 
