@@ -49,10 +49,6 @@ func (r *imageRoot) dir(name string, mode int64) {
 	r.add(tar.Header{Name: name + "/", Typeflag: tar.TypeDir, Mode: mode}, nil)
 }
 
-func (r *imageRoot) link(name, target string) {
-	r.add(tar.Header{Name: name, Typeflag: tar.TypeSymlink, Linkname: target, Mode: 0o777}, nil)
-}
-
 func (r *imageRoot) file(name string, mode int64, content []byte) {
 	r.add(tar.Header{Name: name, Typeflag: tar.TypeReg, Mode: mode}, content)
 }

@@ -3,6 +3,7 @@
 package harness
 
 import (
+	"archive/tar"
 	"cmp"
 	"errors"
 	"fmt"
@@ -135,7 +136,7 @@ func (linux) addCommands(root *imageRoot) error {
 	applets, err := execute(busybox, "--list")
 	for applet := range strings.FieldsSeq(applets) {
 		if applet != "busybox" {
-			root.link("bin/"+applet, "/bin/busybox")
+			root.add(tar.Header{Name: "bin/" + applet, Typeflag: tar.TypeSymlink, Linkname: "/bin/busybox", Mode: 0o777}, nil)
 		}
 	}
 	return err
