@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+//go:build !freebsd
+
 package priority
 
 import (
@@ -7,14 +9,14 @@ import (
 	"os"
 )
 
-// Raise does nothing on Linux.
+// Raise does nothing here.
 func Raise() error { return nil }
 
-// Lower does nothing on Linux.
+// Lower does nothing here.
 func Lower(int) error { return nil }
 
-// Tool does nothing on Linux.
+// Tool does nothing here.
 func Tool(context.Context, *os.Process) (ended func()) { return func() {} }
 
-// Lowered returns argv on Linux.
+// Lowered returns argv here.
 func Lowered(argv []string) []string { return argv }
