@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,10 +31,11 @@ type device struct {
 	opts   string // of mount(8), separated by commas
 	system string // the operating system
 	run    command.Runner
+	log    *slog.Logger
 }
 
-func newDevice(options map[string]string, system string, run command.Runner) device {
-	return device{kind: options["type"], source: options["device"], opts: options["o"], system: system, run: run}
+func newDevice(options map[string]string, system string, run command.Runner, log *slog.Logger) device {
+	return device{kind: options["type"], source: options["device"], opts: options["o"], system: system, run: run, log: log}
 }
 
 // isDevice reports whether driver options name a file system to mount.
@@ -99,18 +101,18 @@ func (d device) repeatsChildren() bool {
 
 // mountChildren mounts the file systems below the source in path, which is STATE/volumes/NAME/_data.
 func (d device) mountChildren(ctx context.Context, path string) error {
-	source, err := filepath.EvalSymlinks(d.source)
-	if err != nil {
-		return err
-	}
 	mounts, err := bsdsys.Host.Mounts(ctx)
 	if err != nil {
 		return err
 	}
-	for _, m := range mounttable.Children(mounts, source, filepath.Join(path, "../../..")) {
+	names, err := mounttable.ChildPaths(mounts, d.source, filepath.Join(path, "../../.."), d.log)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
 		child := d
-		child.source = m.On
-		if err := child.mountOne(ctx, filepath.Join(path, strings.TrimPrefix(m.On, source))); err != nil {
+		child.source = filepath.Join(d.source, name)
+		if err := child.mountOne(ctx, filepath.Join(path, name)); err != nil {
 			return err
 		}
 	}

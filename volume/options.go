@@ -133,7 +133,7 @@ func parseOptions(options map[string]string, system string) (p properties, err e
 	if p.size > 0 || p.uid >= 0 || p.gid >= 0 || p.mode != 0 || len(p.native) > 0 {
 		return p, fault.Invalid("a volume with the option \"device\" has no other options than type, device and o")
 	}
-	_, err = newDevice(options, system, nil).mountCommand("/")
+	_, err = newDevice(options, system, nil, nil).mountCommand("/")
 	return p, err
 }
 

@@ -105,7 +105,7 @@ func FuzzOptions(f *testing.F) {
 			t.Fatalf("accepted %+v", p)
 		}
 		if isDevice(options) {
-			argv, err := newDevice(options, system, nil).mountCommand("/point")
+			argv, err := newDevice(options, system, nil, nil).mountCommand("/point")
 			if err != nil || argv[len(argv)-1] != "/point" || strings.HasPrefix(argv[len(argv)-2], "-") || len(argv) != 5 && len(argv) != 7 {
 				t.Fatalf("mounts with %q: %v", argv, err)
 			}

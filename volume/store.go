@@ -219,7 +219,7 @@ func (s *Store) Dir() string { return s.dir }
 func (s *Store) storageOf(kind string, options map[string]string) storage {
 	switch kind {
 	case kindDevice:
-		return newDevice(options, platform.OS, s.run)
+		return newDevice(options, platform.OS, s.run, s.log)
 	case kindBtrfs:
 		return newBtrfs(s.run)
 	case kindZFS:

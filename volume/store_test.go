@@ -168,7 +168,7 @@ func TestDeviceOptions(t *testing.T) {
 		_, err := parseOptions(options, tc.system)
 		var argv []string
 		if err == nil {
-			argv, err = newDevice(options, tc.system, nil).mountCommand("/data")
+			argv, err = newDevice(options, tc.system, nil, nil).mountCommand("/data")
 		}
 		got := strings.Join(argv, " ")
 		if err != nil {

@@ -3,6 +3,10 @@
 package mounttable
 
 import (
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -47,4 +51,62 @@ func isPrivate(m Mount, dir, state string) bool {
 // IsBelowAny reports whether point is one of dirs or below one.
 func IsBelowAny(dirs []string, point string) bool {
 	return slices.ContainsFunc(dirs, func(dir string) bool { return IsBelow(dir, point) })
+}
+
+// ChildPaths returns the paths in source at which a jail gets further file systems, parents first.
+func ChildPaths(table []Mount, source, state string, log *slog.Logger) (names []string, err error) {
+	if source, err = filepath.EvalSymlinks(source); err != nil {
+		return nil, err
+	}
+	children := Children(table, source, state)
+	if len(children) == 0 {
+		return nil, nil
+	}
+	err = WithoutMounts(source, func(view string) error {
+		var omitted []string
+		for _, child := range children {
+			name := strings.TrimPrefix(child.On, source)
+			if !IsBelowAny(omitted, child.On) && shouldMount(child, filepath.Join(view, name), log) {
+				names = append(names, name)
+			} else {
+				omitted = append(omitted, child.On)
+			}
+		}
+		return nil
+	})
+	return names, err
+}
+
+// shouldMount reports whether a jail gets a child. beneath shows the directory that the child covers, where jails
+// of earlier releases have written.
+func shouldMount(child Mount, beneath string, log *slog.Logger) bool {
+	if child.Type != "nfs" { // its server may hang, and only the mount has a time limit
+		if _, err := os.Stat(child.On); err != nil { // such as another user's FUSE mount
+			log.Warn("bind mount leaves out an inaccessible file system", "path", child.On, "err", err)
+			return false
+		}
+	}
+	if !mayHaveData(beneath) {
+		return true
+	}
+	if mayHaveData(child.On) {
+		log.Warn("a file system in a bind mount hides files, which an earlier container may have written", "path", child.On)
+		return true
+	}
+	log.Warn("bind mount leaves out an empty file system that hides files; move them into it", "path", child.On)
+	return false
+}
+
+// mayHaveData reports whether a tree has anything but directories, or cannot be read.
+func mayHaveData(dir string) bool {
+	err := filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			return nil
+		case err == nil && !e.IsDir():
+			return fs.ErrExist
+		}
+		return err
+	})
+	return err != nil
 }

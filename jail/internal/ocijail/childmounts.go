@@ -41,7 +41,7 @@ func (h *freebsdHost) addChildMounts(ctx context.Context, spec oci.Spec, config 
 		if m.Source != entry.Source || !isRecursive(m) {
 			continue
 		}
-		names, err := h.childrenOf(table, m.Source)
+		names, err := mounttable.ChildPaths(table, m.Source, filepath.Dir(h.roots), h.log)
 		if err != nil {
 			return fmt.Errorf("look for file systems below %s: %w", m.Source, err)
 		}
@@ -93,64 +93,6 @@ func childMounts(rootfs string, parent oci.Mount, names []string, later []specs.
 		entries = append(entries, entry)
 	}
 	return entries, nil
-}
-
-// childrenOf returns the paths in source at which a jail gets further file systems, parents first.
-func (h *freebsdHost) childrenOf(table []mounttable.Mount, source string) (names []string, err error) {
-	if source, err = filepath.EvalSymlinks(source); err != nil {
-		return nil, err
-	}
-	children := mounttable.Children(table, source, filepath.Dir(h.roots))
-	if len(children) == 0 {
-		return nil, nil
-	}
-	err = mounttable.WithoutMounts(source, func(view string) error {
-		var omitted []string
-		for _, child := range children {
-			name := strings.TrimPrefix(child.On, source)
-			if !mounttable.IsBelowAny(omitted, child.On) && h.shouldMount(child, filepath.Join(view, name)) {
-				names = append(names, name)
-			} else {
-				omitted = append(omitted, child.On)
-			}
-		}
-		return nil
-	})
-	return names, err
-}
-
-// shouldMount reports whether a jail gets a child. beneath shows the directory that the child covers, where jails
-// of earlier releases have written.
-func (h *freebsdHost) shouldMount(child mounttable.Mount, beneath string) bool {
-	if child.Type != "nfs" { // its server may hang, and only ocijail has a time limit
-		if _, err := os.Stat(child.On); err != nil { // such as another user's FUSE mount
-			h.log.Warn("bind mount leaves out an inaccessible file system", "path", child.On, "err", err)
-			return false
-		}
-	}
-	if !mayHaveData(beneath) {
-		return true
-	}
-	if mayHaveData(child.On) {
-		h.log.Warn("a file system in a bind mount hides files, which an earlier container may have written", "path", child.On)
-		return true
-	}
-	h.log.Warn("bind mount leaves out an empty file system that hides files; move them into it", "path", child.On)
-	return false
-}
-
-// mayHaveData reports whether a tree has anything but directories, or cannot be read.
-func mayHaveData(dir string) bool {
-	err := filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
-		switch {
-		case errors.Is(err, fs.ErrNotExist):
-			return nil
-		case err == nil && !e.IsDir():
-			return fs.ErrExist
-		}
-		return err
-	})
-	return err != nil
 }
 
 // checkNoMounts returns an error if an earlier attempt has left mounts in ocijail's state of a container. Its
