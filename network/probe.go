@@ -11,6 +11,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"satld/internal/datapath"
+	"satld/network/internal/pathprobe"
 )
 
 // PathKind returns the kind of an overlay network's paths to other nodes, and whether this node is in the network.
@@ -26,7 +27,7 @@ func (t *tunnels) Probe(ctx context.Context, networkID string, probes []datapath
 	if n.VNI == 0 {
 		return nil, fmt.Errorf("overlay network %s: %w", networkID, errdefs.ErrNotFound)
 	}
-	return datapath.Tunnel{Interface: t.bridges.mark.tunnel(n.ID), Addr: n.Gateway, MTU: n.mtu(), MAC: func(a netip.Addr) net.HardwareAddr {
+	return pathprobe.Tunnel{Interface: t.bridges.mark.tunnel(n.ID), Addr: n.Gateway, MTU: n.mtu(), MAC: func(a netip.Addr) net.HardwareAddr {
 		mac, _ := net.ParseMAC(macOf(a)) // it is well-formed
 		return mac
 	}}.Probe(ctx, probes)

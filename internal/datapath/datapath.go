@@ -3,10 +3,7 @@
 // Package datapath checks whether the tunnels of overlay networks carry packets to another node.
 //
 // A probe is a packet for an address on that node, of a task or of the node itself. The kernel there
-// answers, so the node's daemon may be of any release. Probes enter and leave the tunnel as raw frames.
-// So they pass neither this host's firewall, nor the redirects of the addresses that traffic avoids.
-//
-// ARP would pass every firewall, but the tunnels of Linux answer requests themselves and drop replies.
+// answers, so the node's daemon may be of any release. Package pathprobe sends them.
 package datapath
 
 import (

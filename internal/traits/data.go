@@ -10,7 +10,6 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/mounttable"
 	"satld/internal/volumeapi"
 )
 
@@ -144,7 +143,7 @@ func System(source string) bool {
 }
 
 func below(source string, dirs ...string) bool {
-	return slices.ContainsFunc(dirs, func(dir string) bool { return mounttable.IsBelow(dir, source) })
+	return slices.ContainsFunc(dirs, func(dir string) bool { return strings.HasPrefix(source+"/", strings.TrimSuffix(dir, "/")+"/") })
 }
 
 // IsVolume reports whether it is a volume, with or without a name.

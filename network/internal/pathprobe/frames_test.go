@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package datapath
+package pathprobe
 
 import (
 	"net"
@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/net/bpf"
+
+	"satld/internal/datapath"
 )
 
 // If packets pass in one direction only, the other node's probes arrive. They are no answers.
@@ -17,8 +19,8 @@ func TestOnlyAnswersPass(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := Tunnel{Addr: netip.MustParseAddr("10.0.0.2"), MTU: 1450, MAC: func(netip.Addr) net.HardwareAddr { return make([]byte, 6) }}
-	for _, form := range []Form{LargeEcho, SmallEcho, SYN} {
-		frame := other.frame(Probe{Target{Addr: netip.MustParseAddr("10.0.0.3")}, form})
+	for _, form := range []datapath.Form{datapath.LargeEcho, datapath.SmallEcho, datapath.SYN} {
+		frame := other.frame(datapath.Probe{Target: datapath.Target{Addr: netip.MustParseAddr("10.0.0.3")}, Form: form})
 		expect := func(what string, want int) {
 			t.Helper()
 			if n, err := filter.Run(frame); n != want || err != nil {
@@ -26,7 +28,7 @@ func TestOnlyAnswersPass(t *testing.T) {
 			}
 		}
 		expect("the probe", 0)
-		if form == SYN {
+		if form == datapath.SYN {
 			frame[transportAt+13] = ack
 		} else {
 			frame[transportAt] = 0

@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package datapath
+// Package pathprobe sends the probes of package datapath. They enter and leave the tunnel as raw frames.
+// So they pass neither this host's firewall, nor the redirects of the addresses that traffic avoids.
+//
+// ARP would pass every firewall, but the tunnels of Linux answer requests themselves and drop replies.
+package pathprobe
 
 import (
 	"context"
@@ -14,6 +18,8 @@ import (
 
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
+
+	"satld/internal/datapath"
 )
 
 // pollInterval is how often a wait for answers looks at its context.
@@ -29,7 +35,7 @@ type Tunnel struct {
 
 // Probe sends probes, and returns those that are answered before ctx is done. An answer counts if the
 // kernel has it by then, however late this process gets to read it.
-func (t Tunnel) Probe(ctx context.Context, probes []Probe) (got []Probe, err error) {
+func (t Tunnel) Probe(ctx context.Context, probes []datapath.Probe) (got []datapath.Probe, err error) {
 	filter, err := bpf.Assemble(answers)
 	if err != nil {
 		return nil, err
@@ -44,7 +50,7 @@ func (t Tunnel) Probe(ctx context.Context, probes []Probe) (got []Probe, err err
 	waiting := slices.Clone(probes)
 	take := func(frame []byte) {
 		from, form := answered(frame)
-		if i := slices.IndexFunc(waiting, func(p Probe) bool { return p.Addr == from && p.Form == form }); i >= 0 {
+		if i := slices.IndexFunc(waiting, func(p datapath.Probe) bool { return p.Addr == from && p.Form == form }); i >= 0 {
 			got = append(got, waiting[i])
 			waiting = slices.Delete(waiting, i, i+1)
 		}

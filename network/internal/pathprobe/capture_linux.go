@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package datapath
+package pathprobe
 
 import (
 	"encoding/binary"

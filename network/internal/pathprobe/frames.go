@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package datapath
+package pathprobe
 
 import (
 	"encoding/binary"
@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/checksum"
+	"satld/internal/datapath"
 )
 
 const (
@@ -25,15 +26,15 @@ const (
 )
 
 // frame returns the Ethernet frame of a probe. It may be fragmented on its way, like any datagram.
-func (t Tunnel) frame(p Probe) []byte {
+func (t Tunnel) frame(p datapath.Probe) []byte {
 	protocol, body := byte(unix.IPPROTO_ICMP), []byte{8, 0, 0, 0, echoID >> 8, echoID & 0xff, 0, byte(p.Form)} //nolint:gosec // there are three forms
 	switch p.Form {
-	case LargeEcho:
+	case datapath.LargeEcho:
 		body = append(body, make([]byte, t.MTU-20-len(body))...)
 		fallthrough
-	case SmallEcho:
+	case datapath.SmallEcho:
 		binary.BigEndian.PutUint16(body[2:], checksum.Internet(body))
-	case SYN:
+	case datapath.SYN:
 		protocol, body = unix.IPPROTO_TCP, []byte{1: discardPort, 3: discardPort, 12: 5 << 4, 13: syn, 14: 1, 19: 0}
 		binary.BigEndian.PutUint16(body[16:], checksum.TCP(t.Addr, p.Addr, body))
 	}
@@ -65,13 +66,13 @@ var answers = []bpf.Instruction{
 }
 
 // answered returns the address and form of the probe that a frame answers, which has passed the filter.
-func answered(frame []byte) (netip.Addr, Form) {
+func answered(frame []byte) (netip.Addr, datapath.Form) {
 	if len(frame) < answerSize {
 		return netip.Addr{}, 0
 	}
 	from := netip.AddrFrom4([4]byte(frame[ipAt+12:]))
 	if frame[ipAt+9] == unix.IPPROTO_TCP {
-		return from, SYN
+		return from, datapath.SYN
 	}
-	return from, Form(frame[transportAt+7])
+	return from, datapath.Form(frame[transportAt+7])
 }
