@@ -14,11 +14,11 @@ import (
 	"slices"
 	"strings"
 
+	"satld/cmd/satld/internal/filterlimits"
 	"satld/internal/bsdsys"
 	"satld/internal/command"
 	"satld/internal/diskspace"
 	"satld/internal/diskspace/meter"
-	"satld/internal/filterlimits"
 	"satld/internal/finding"
 	"satld/internal/firewall"
 	"satld/internal/sockets"

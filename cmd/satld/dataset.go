@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"satld/cluster"
+	"satld/cmd/satld/internal/zfslayout"
 	"satld/image"
 	"satld/internal/finding"
 	"satld/internal/platform"
-	"satld/internal/zfs/layout"
 	"satld/jail"
 	"satld/traffic/forward"
 	"satld/traffic/resolver"
@@ -22,12 +22,12 @@ import (
 
 const datasetTopic finding.Topic = "dataset"
 
-func (c Config) findStateDir(ctx context.Context, log *slog.Logger) (layout.Dir, error) {
+func (c Config) findStateDir(ctx context.Context, log *slog.Logger) (zfslayout.Dir, error) {
 	root := c.ZFSRoot
 	if root == image.ZFSOff {
 		root = ""
 	}
-	return layout.Find(ctx, c.StateDir, root, log)
+	return zfslayout.Find(ctx, c.StateDir, root, log)
 }
 
 // mountState puts the right dataset at the state directory, before anything reads it. Only the default directory gets a
@@ -55,7 +55,7 @@ func (c Config) mountState(ctx context.Context, log *slog.Logger) error {
 	if err := checkStateNotLost(ctx, c.StateDir, log); err != nil {
 		return err
 	}
-	if err = dir.Provide(ctx); errors.Is(err, layout.ErrNotCreated) && c.ZFSRoot == "" {
+	if err = dir.Provide(ctx); errors.Is(err, zfslayout.ErrNotCreated) && c.ZFSRoot == "" {
 		log.Warn("using a plain directory", "err", err)
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 	"net/netip"
 	"time"
 
-	"satld/internal/fdmsg"
+	"satld/traffic/internal/fdmsg"
 	"satld/traffic/redirect"
 )
 

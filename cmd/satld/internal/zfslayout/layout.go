@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package layout gives the state directory a ZFS dataset of its own. In a boot environment, booting an older one
+// Package zfslayout gives the state directory a ZFS dataset of its own. In a boot environment, booting an older one
 // would roll back the store and the volumes. See docs/reference/zfs.md.
-package layout
+package zfslayout
 
 import (
 	"context"
