@@ -31,7 +31,6 @@ import (
 	"satld/cluster/internal/peertraffic"
 	"satld/cluster/internal/rpc"
 	"satld/cluster/internal/volumestate"
-	"satld/internal/limits"
 	"satld/internal/loop"
 	"satld/internal/storewatch"
 	"satld/raft"
@@ -325,7 +324,7 @@ func (m *membership) run(ctx context.Context) error {
 			g.Go(func() error { return m.joiner.run(ctx) })
 			g.Go(func() error { m.announce(ctx); return nil })
 			g.Go(func() error { return m.tuneRaft(ctx) })
-			g.Go(func() error { return limits.PaceCollector(ctx) })
+			g.Go(func() error { return paceCollector(ctx) })
 			g.Go(func() error { return m.keeper.Run(ctx) })
 			g.Go(func() error { return m.local.watch(ctx, m.ready) })
 		}

@@ -12,7 +12,7 @@ import (
 	"satld/cluster/allocator"
 	"satld/cluster/internal/volumestate"
 	"satld/internal/storepeek"
-	"satld/internal/volumename"
+	"satld/internal/volumeapi"
 )
 
 // readNeededVolumes answers Node.NeededVolumes for a node.
@@ -35,7 +35,7 @@ func readNeededVolumes(s *store.MemoryStore, nodeID string) (map[string]string, 
 		if !onNode || needed[name] != "" {
 			continue
 		}
-		if slices.ContainsFunc(sources, func(source string) bool { return volumename.Matches(source, name) }) {
+		if slices.ContainsFunc(sources, func(source string) bool { return volumeapi.SourceMatches(source, name) }) {
 			needed[name] = ""
 		}
 	}
@@ -58,7 +58,7 @@ func idleSources(tx store.ReadTx) (sources []string) {
 		}
 		for _, m := range container.Mounts {
 			if m.Type == api.MountTypeVolume {
-				sources = append(sources, volumename.ForService(m.Source, s.Spec.Annotations.Name))
+				sources = append(sources, volumeapi.ForService(m.Source, s.Spec.Annotations.Name))
 			}
 		}
 	}

@@ -16,7 +16,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"satld/internal/handshake"
 	"satld/internal/sockets"
 	"satld/traffic/redirect"
 )
@@ -187,7 +186,7 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 		return fmt.Errorf("cut connections: list addresses of the host: %w", err)
 	}
 	h := redirect.HostView{Subnets: subnets, Local: func(a netip.Addr) bool { return slices.Contains(addrs, a) }}
-	return handshake.Spare(ctx, func(spare bool) (bool, error) {
+	return sockets.SpareHandshakes(ctx, func(spare bool) (bool, error) {
 		states, err := r.listStates(ctx)
 		if err != nil {
 			return false, fmt.Errorf("list pf states: %w", err)
@@ -204,7 +203,7 @@ func spareHalfOpen(states []pfState, flows []redirect.Flow, h redirect.HostView)
 		selected := func() bool {
 			return slices.ContainsFunc(flows, func(f redirect.Flow) bool { return f.Selects(s.Connection, h) })
 		}
-		if handshake.Spares(&s.HalfOpen, selected) {
+		if sockets.SparesHandshake(&s.HalfOpen, selected) {
 			spared = true
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/moby/swarmkit/v2/api/naming"
 
 	"satld/healthcheck"
-	"satld/internal/composename"
 	"satld/internal/condition"
 	"satld/internal/portaddr"
 	"satld/internal/replica"
@@ -100,7 +99,7 @@ func RemoteBackend(t *api.Task) (b traffic.Backend, ok bool) {
 		KeepConnections: labels[healthcheck.LabelKeepConnections] == "true",
 	}.With(condition.Standing{Traffic: storedTraffic(t)})
 	CanaryOf(t).Mark(&b)
-	b.ComposeName = composename.Task{Stack: labels[LabelStack], Service: b.ServiceName, Key: labels[composename.LabelKey], Slot: t.Slot}.Name()
+	b.ComposeName = replica.Task{Stack: labels[LabelStack], Service: b.ServiceName, Key: labels[replica.LabelKey], Slot: t.Slot}.Name()
 	if t.Slot == 0 { // every node gets this, so it has only what is needed
 		b.NodeID = t.NodeID
 	}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
 // Package sockets samples the sockets of a network stack: a namespace on Linux, a VNET jail on
-// FreeBSD.
+// FreeBSD. It also keeps the packet filters from cutting a TCP connection that is about to be established.
 package sockets
 
 import (

@@ -2,6 +2,8 @@
 
 // Package volumeapi has the types about volumes that both clients (api/satl) and nodes
 // (cluster/volumeops) exchange. It imports nothing of the daemon.
+//
+// It also matches the names of volumes with the sources of mounts, when there is no task to expand their templates for.
 package volumeapi
 
 import (

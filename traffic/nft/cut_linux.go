@@ -12,7 +12,6 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"satld/internal/handshake"
 	"satld/internal/sockets"
 	"satld/traffic/redirect"
 )
@@ -41,7 +40,7 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 	r.mu.Unlock()
 	// For each family the kernel walks its whole table.
 	families := slices.DeleteFunc(slices.Clone(r.families), func(f family) bool { return f == ipv6 && !routed6 })
-	return handshake.Spare(ctx, func(spare bool) (bool, error) {
+	return sockets.SpareHandshakes(ctx, func(spare bool) (bool, error) {
 		notices, spared, err := r.conntrack.cut(ctx, flows, subnets, families, spare)
 		if err := sockets.Send(notices); err != nil {
 			r.log.Warn("cannot tell all clients that their connections are cut", "err", err)
@@ -53,7 +52,7 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 	})
 }
 
-// cut makes one pass. For spare and spared, see handshake.Spare.
+// cut makes one pass. For spare and spared, see sockets.SpareHandshakes.
 func (c *conntrack) cut(ctx context.Context, flows []redirect.Flow, subnets []redirect.Subnet, families []family, spare bool) (notices []sockets.Segment, spared bool, _ error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -77,7 +76,7 @@ func (c *conntrack) cut(ctx context.Context, flows []redirect.Flow, subnets []re
 		selected := func() bool {
 			return slices.ContainsFunc(flows, func(f redirect.Flow) bool { return f.Selects(conn, host) })
 		}
-		if spare && handshake.Spares(&conn.HalfOpen, selected) {
+		if spare && sockets.SparesHandshake(&conn.HalfOpen, selected) {
 			spared = true
 		}
 		// An entry in TIME_WAIT captures no new connection. A flow still learns from it which addresses are in use.

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/composename"
+	"satld/internal/replica"
 	"satld/swarmspec"
 )
 
@@ -31,7 +31,7 @@ func TestComposeNamesAndLabels(t *testing.T) {
 		"a one-off":        {service: shop},
 		"built by Compose": {task: "t", service: shop, own: labels{labelService: "other", labelVersion: "2"}, name: "shop-web-2", want: web},
 		"the user's label": {task: "t", service: shop, own: labels{labelProject: "mine"}, name: "shop-web-2", want: labels{labelService: "web", labelNumber: "2"}},
-		"a name with a dot": {task: "t", service: labels{swarmspec.LabelStack: "shop", composename.LabelKey: "a.b"},
+		"a name with a dot": {task: "t", service: labels{swarmspec.LabelStack: "shop", replica.LabelKey: "a.b"},
 			name: "shop-a.b-2", want: labels{labelProject: "shop", labelService: "a.b", labelNumber: "2"}},
 	} {
 		r := Record{TaskID: c.task, ServiceName: "shop_web", Slot: 2, Config: &container.Config{Labels: c.own}}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"satld/healthcheck"
-	"satld/internal/composename"
 	"satld/internal/condition"
 	"satld/internal/depends"
 	"satld/internal/preset"
@@ -66,18 +65,18 @@ func (r *Record) SetServiceLabels(labels map[string]string) error {
 	r.NotReadyNames = labels[healthcheck.LabelNotReady] == "true"
 	r.ReplaceLimited = labels[healthcheck.LabelReplaceParallelism] != ""
 	r.Requires, r.Stack = labels[healthcheck.LabelRequires], labels[swarmspec.LabelStack]
-	r.Key = labels[composename.LabelKey]
+	r.Key = labels[replica.LabelKey]
 	r.After = strings.Join(depends.Names(labels), ",")
 	r.Ports = swarmspec.SetProxyProtocol(r.Ports, labels)
 	return nil
 }
 
 // Compose returns the container's place in its stack, which only a task has.
-func (r Record) Compose() composename.Task {
+func (r Record) Compose() replica.Task {
 	if r.TaskID == "" {
-		return composename.Task{}
+		return replica.Task{}
 	}
-	return composename.Task{Stack: r.Stack, Service: r.ServiceName, Key: r.Key, Slot: r.Slot}
+	return replica.Task{Stack: r.Stack, Service: r.ServiceName, Key: r.Key, Slot: r.Slot}
 }
 
 // SetFailing records why the checks for ejection fail, or "". It records nothing while ejection is off.

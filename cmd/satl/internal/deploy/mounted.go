@@ -8,7 +8,7 @@ import (
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/mount"
 
-	"satld/internal/volumename"
+	"satld/internal/volumeapi"
 )
 
 // MountedVolumes returns the volumes of a file for RemoveVolumes. Docker Compose deletes only those that
@@ -19,7 +19,7 @@ func MountedVolumes(stack string, file *composetypes.Config) map[string]composet
 		for _, m := range s.Volumes {
 			if v, declared := file.Volumes[m.Source]; declared && m.Type == string(mount.TypeVolume) {
 				name := cmp.Or(v.Name, stack+"_"+m.Source)
-				v.Name = volumename.ForService(name, serviceName(stack, s.Name))
+				v.Name = volumeapi.ForService(name, serviceName(stack, s.Name))
 				volumes[v.Name] = v
 			}
 		}
@@ -27,7 +27,7 @@ func MountedVolumes(stack string, file *composetypes.Config) map[string]composet
 	for key, v := range file.Volumes {
 		v.Name = cmp.Or(v.Name, stack+"_"+key)
 		_, mounted := volumes[v.Name]
-		unused := !mounted && !volumename.PerService(v.Name)
+		unused := !mounted && !volumeapi.PerService(v.Name)
 		if unused || v.External.External {
 			v.External.External = true
 			volumes[v.Name] = v

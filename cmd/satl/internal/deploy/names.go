@@ -13,8 +13,8 @@ import (
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/composename"
 	"satld/internal/depends"
+	"satld/internal/replica"
 )
 
 const (
@@ -26,7 +26,7 @@ const (
 
 // Key returns the name that a service has in its stack's file.
 func Key(spec swarm.ServiceSpec) string {
-	return cmp.Or(spec.Labels[composename.LabelKey], strings.TrimPrefix(spec.Name, spec.Labels[convert.LabelNamespace]+"_"))
+	return cmp.Or(spec.Labels[replica.LabelKey], strings.TrimPrefix(spec.Name, spec.Labels[convert.LabelNamespace]+"_"))
 }
 
 // Key returns the name that the service has in its stack's file.
@@ -94,7 +94,7 @@ func (s Stack) withValidNames() Stack {
 // their full names, so labels that refer to them get their substitutes.
 func (s Stack) renameService(spec *swarm.ServiceSpec, key string) {
 	if name := serviceName(s.Name, key); name != spec.Name {
-		spec.Name, spec.Labels[composename.LabelKey] = name, key
+		spec.Name, spec.Labels[replica.LabelKey] = name, key
 	}
 	s.renameListed(spec.Labels, depends.LabelAfter)
 	s.renameListed(spec.Labels, depends.LabelCompose)

@@ -21,7 +21,7 @@ import (
 	"satld/api/satl"
 	"satld/internal/loop"
 	"satld/internal/replica"
-	"satld/internal/volumename"
+	"satld/internal/volumeapi"
 )
 
 // Nodes remove the containers of ended tasks in the background, and these hold their volumes until then.
@@ -51,7 +51,7 @@ func (d Daemon) CheckExternalVolumes(ctx context.Context, file *composetypes.Con
 	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(wanted))) {
 		exists := slices.ContainsFunc(volumes, func(v satl.Volume) bool { return v.Name == name })
-		if !exists && !volumename.IsTemplate(name) {
+		if !exists && !volumeapi.IsTemplate(name) {
 			d.warn("external volume %s is on no node, so it is created empty", name)
 		}
 	}
@@ -124,7 +124,7 @@ func (d Daemon) removeVolume(ctx context.Context, v satl.Volume) error {
 // declaresAsOwn reports whether a file declares a volume, and nowhere as external.
 func declaresAsOwn(stack string, declared map[string]composetypes.VolumeConfig, name string) (own bool) {
 	for key, v := range declared {
-		if !volumename.Matches(cmp.Or(v.Name, stack+"_"+key), name) {
+		if !volumeapi.SourceMatches(cmp.Or(v.Name, stack+"_"+key), name) {
 			continue
 		}
 		if v.External.External {
@@ -137,6 +137,6 @@ func declaresAsOwn(stack string, declared map[string]composetypes.VolumeConfig, 
 
 func mountsVolume(s swarm.Service, name string) bool {
 	return slices.ContainsFunc(s.Spec.TaskTemplate.ContainerSpec.Mounts, func(m mount.Mount) bool {
-		return m.Type == mount.TypeVolume && volumename.Matches(volumename.ForService(m.Source, s.Spec.Name), name)
+		return m.Type == mount.TypeVolume && volumeapi.SourceMatches(volumeapi.ForService(m.Source, s.Spec.Name), name)
 	})
 }

@@ -1,10 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package composename derives the name and labels by which tools find a stack's task as a container of Docker Compose.
-// They are not in its spec, where they would replace the tasks of deployed projects.
-//
-// Rules: docs/reference/compose-keys.md.
-package composename
+package replica
 
 import (
 	"cmp"
@@ -25,7 +21,8 @@ const (
 // LabelKey has the name of a service in its stack's file, if its own name does not end with that.
 const LabelKey = "satl.stack.service"
 
-// Task is what the name and labels depend on. Without a Stack, it has neither.
+// Task derives the name and labels by which tools find a stack's task as a container of Docker Compose. They are not
+// in its spec, where they would replace the tasks of deployed projects. Without a Stack, it has neither.
 type Task struct {
 	Stack, Service string
 	Key            string // the value of LabelKey

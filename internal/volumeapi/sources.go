@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package volumename matches the names of volumes with the sources of mounts, when there is no task to expand their templates for.
-package volumename
+package volumeapi
 
 import "regexp"
 
@@ -11,8 +10,8 @@ var (
 	serviceNameField = regexp.MustCompile(`{{\s*\.Service\.Name\s*}}`)
 )
 
-// Matches reports whether a source such as data-{{.Task.Slot}} can stand for a volume.
-func Matches(source, volume string) bool {
+// SourceMatches reports whether a source such as data-{{.Task.Slot}} can stand for a volume.
+func SourceMatches(source, volume string) bool {
 	literals := templateField.Split(source, -1)
 	if len(literals) == 1 {
 		return source == volume

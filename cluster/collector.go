@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package limits
+package cluster
 
 import (
 	"context"
@@ -9,16 +9,18 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"satld/internal/limits"
 )
 
 // relaxedHeap is the memory up to which the garbage collector keeps its usual pace. It leaves
 // room for a full store, whose indexes and garbage take several times its size.
-func relaxedHeap() int64 { return max(1<<30, 4*Workload().Bytes) }
+func relaxedHeap() int64 { return max(1<<30, 4*limits.Workload().Bytes) }
 
-// PaceCollector keeps the garbage of a large heap to a third of what is in use, until ctx is done.
+// paceCollector keeps the garbage of a large heap to a third of what is in use, until ctx is done.
 // By default the heap doubles between collections, and with a fixed limit a process that needs
 // more would collect without pause. GOMEMLIMIT takes precedence.
-func PaceCollector(ctx context.Context) error {
+func paceCollector(ctx context.Context) error {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return nil
 	}
