@@ -24,7 +24,7 @@
 # This file is for both GNU make and FreeBSD's make: no functions, conditionals or pattern rules.
 
 GO      ?= go
-VERSION ?= $$(sed -n 's/^const Version = "\(.*\)"/\1/p' internal/release/release.go)
+VERSION ?= $$(sed -n 's/^const Version = "\(.*\)"/\1/p' internal/util/release/release.go)
 COMMIT  ?= $$(git rev-parse --short HEAD 2>/dev/null)
 BIN     ?= bin
 # Build static programs. With -trimpath, clones in different directories share the build

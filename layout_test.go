@@ -43,8 +43,8 @@ var layers = [][]string{
 	{"cluster/allocator"},
 	{"cluster/internal"},
 	{"cluster/peers"},
-	{"internal/stacks"},
-	{"internal/deploys", "internal/progress"},
+	{"internal/model/stacks"},
+	{"internal/model/deploys", "internal/model/progress"},
 	{"api/satl"}, // only types; a deploy stores the problem that has ended it
 	{"orchestrator"},
 	{"raft"},
@@ -60,7 +60,10 @@ var layers = [][]string{
 	{"network"},
 	{"jail"},
 	{"volume", "image"},
-	{"internal"},
+	{"internal/host"},
+	{"internal/model"},
+	{"internal/store"},
+	{"internal/util"},
 }
 
 // walls are imports that the layers allow, but that these entries must not have.
@@ -197,14 +200,14 @@ func TestPackagesStaySmall(t *testing.T) {
 	}
 }
 
-// Code branches on typed errors. Where only a text is available, internal/reason searches it.
+// Code branches on typed errors. Where only a text is available, internal/model/reason searches it.
 func TestNoSearchInErrors(t *testing.T) {
 	search := regexp.MustCompile(`^strings\.(Contains|HasPrefix|HasSuffix|Index|EqualFold)\w*$|\.MatchString$`)
 	message := regexp.MustCompile(`\.(Error\(\)|Message\(\)|Status\.Err|Status\.Message)$`)
 	product(t, func(_, _ string, file *ast.File, fset *token.FileSet) {
 		for n := range ast.Preorder(file) {
 			if call, ok := n.(*ast.CallExpr); ok && search.MatchString(types.ExprString(call.Fun)) && message.MatchString(types.ExprString(call.Args[0])) {
-				t.Errorf("%s: %s: use errors.Is or internal/reason", fset.Position(call.Pos()), types.ExprString(call))
+				t.Errorf("%s: %s: use errors.Is or internal/model/reason", fset.Position(call.Pos()), types.ExprString(call))
 			}
 		}
 	})

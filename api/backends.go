@@ -24,7 +24,7 @@ import (
 	"satld/cluster/networkops"
 	"satld/cluster/volumeops"
 	"satld/image"
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
 )
 
 // Cluster is the cluster that this node belongs to. *cluster.Node implements it.

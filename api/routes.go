@@ -33,8 +33,8 @@ import (
 	"satld/cluster/networkops"
 	"satld/cluster/objects"
 	"satld/cluster/swarmops"
-	"satld/internal/diskspace"
-	"satld/internal/fault"
+	"satld/internal/model/diskspace"
+	"satld/internal/util/fault"
 )
 
 // routes mounts the handlers of all resources. It returns the handler for clients, and that for the

@@ -32,14 +32,14 @@ import (
 	"satld/cluster/volumeops"
 	"satld/executor"
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/events"
-	"satld/internal/imageuse"
-	"satld/internal/oneoff"
-	"satld/internal/platform"
-	"satld/internal/porthealth"
-	"satld/internal/registries"
-	"satld/internal/shutdown"
+	"satld/internal/host/imageuse"
+	"satld/internal/host/platform"
+	"satld/internal/host/porthealth"
+	"satld/internal/host/registries"
+	"satld/internal/model/condition"
+	"satld/internal/model/events"
+	"satld/internal/model/oneoff"
+	"satld/internal/model/shutdown"
 )
 
 const (

@@ -33,7 +33,7 @@ import (
 
 	"satld/build/layers"
 	"satld/image"
-	"satld/internal/events"
+	"satld/internal/model/events"
 )
 
 // find returns a base image, after a pull if the node does not have it or the build asks for the

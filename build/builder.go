@@ -15,8 +15,8 @@ import (
 
 	"satld/build/steps"
 	"satld/image"
-	"satld/internal/events"
-	"satld/internal/registries"
+	"satld/internal/host/registries"
+	"satld/internal/model/events"
 	"satld/jail"
 	"satld/network"
 )

@@ -23,8 +23,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/image"
-	"satld/internal/events"
-	"satld/internal/mounttable"
+	"satld/internal/host/mounttable"
+	"satld/internal/model/events"
 	"satld/network"
 	"satld/test/testutil"
 )

@@ -19,7 +19,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	"github.com/tonistiigi/fsutil"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // contextSource transfers directories from clients, most of whose files may still be here from the last build.

@@ -25,7 +25,7 @@ import (
 
 	"satld/build/layers"
 	"satld/build/steps"
-	"satld/internal/pipe"
+	"satld/internal/util/pipe"
 )
 
 // engine is the running solver with its cache.

@@ -21,7 +21,7 @@ import (
 	ocispecs "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"satld/image"
-	"satld/internal/events"
+	"satld/internal/model/events"
 )
 
 // imageOutput is the type of output that is an image in the store. Clients know it by this name.

@@ -19,7 +19,7 @@ import (
 	"github.com/moby/buildkit/source"
 	"github.com/moby/buildkit/source/git"
 
-	"satld/internal/fstree"
+	"satld/internal/host/fstree"
 )
 
 // gitSource checks out repositories for contexts and ADD. A subdirectory may be a link that stays inside of the

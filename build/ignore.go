@@ -17,7 +17,7 @@ import (
 	"github.com/moby/patternmatcher"
 	"github.com/moby/patternmatcher/ignorefile"
 
-	"satld/internal/textfile"
+	"satld/internal/util/textfile"
 )
 
 // classicContext is the option of the frontend that marks a context from a client without BuildKit.

@@ -21,7 +21,7 @@ import (
 
 	"satld/build/layers"
 	"satld/image"
-	"satld/internal/registries"
+	"satld/internal/host/registries"
 )
 
 // cacheImporters returns the sources for --cache-from.

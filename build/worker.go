@@ -28,7 +28,7 @@ import (
 
 	"satld/build/layers"
 	"satld/build/steps"
-	"satld/internal/events"
+	"satld/internal/model/events"
 	"satld/jail"
 )
 

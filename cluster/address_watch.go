@@ -13,7 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/internal/hostaddr"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

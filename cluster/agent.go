@@ -21,11 +21,11 @@ import (
 	"satld/cluster/internal/clones"
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/peertraffic"
-	"satld/internal/datapath"
-	"satld/internal/loop"
-	"satld/internal/nodeid"
-	"satld/internal/portaddr"
-	"satld/internal/taskopts"
+	"satld/internal/model/datapath"
+	"satld/internal/model/nodeid"
+	"satld/internal/model/portaddr"
+	"satld/internal/model/taskopts"
+	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // changingExecutor has a version that the test changes.

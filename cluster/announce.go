@@ -14,7 +14,7 @@ import (
 
 	"satld/cluster/internal/clones"
 	"satld/cluster/internal/rpc"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

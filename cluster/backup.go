@@ -20,7 +20,7 @@ import (
 
 	"satld/cluster/internal/backup"
 	"satld/cluster/internal/keys"
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 	"satld/raft"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/ca"
 
 	"satld/cluster/internal/keys"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // errRoleChanged ends a membership. The next one has the new role.

@@ -12,7 +12,7 @@ import (
 
 	"satld/cluster/internal/agent"
 	"satld/cluster/peers"
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 )
 
 // admissionWait is how long a worker at a new address waits for the leader before it calls other nodes.

@@ -10,7 +10,7 @@ import (
 	"runtime/metrics"
 	"time"
 
-	"satld/internal/limits"
+	"satld/internal/store/limits"
 )
 
 // relaxedHeap is the memory up to which the garbage collector keeps its usual pace. It leaves

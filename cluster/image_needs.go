@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/cluster/internal/rpc"
-	"satld/internal/imageuse"
+	"satld/internal/host/imageuse"
 )
 
 // AskImageNeeds asks the leader how much the cluster needs the images with these IDs, digests and tags.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 )
 

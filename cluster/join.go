@@ -24,8 +24,8 @@ import (
 
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/rpc"
-	"satld/internal/loop"
-	"satld/internal/reason"
+	"satld/internal/model/reason"
+	"satld/internal/util/loop"
 )
 
 // clusterTimeout bounds a join, from the first request until the new cluster accepts the node.

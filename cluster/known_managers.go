@@ -14,7 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/remotes"
 
 	"satld/cluster/internal/rpc"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // recordInterval is how often changed managers are recorded on disk.

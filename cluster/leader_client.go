@@ -19,9 +19,9 @@ import (
 	"satld/cluster/allocator"
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/rpc"
-	"satld/internal/deploys"
-	"satld/internal/loop"
-	"satld/internal/stacks"
+	"satld/internal/model/deploys"
+	"satld/internal/model/stacks"
+	"satld/internal/util/loop"
 	"satld/network/wireguard"
 )
 

@@ -21,8 +21,8 @@ import (
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/rpc"
 	"satld/cluster/internal/volumestate"
-	"satld/internal/liveness"
-	"satld/internal/loop"
+	"satld/internal/model/liveness"
+	"satld/internal/util/loop"
 	"satld/network/wireguard"
 	"satld/orchestrator"
 )

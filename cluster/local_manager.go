@@ -11,7 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/connectionbroker"
 	"google.golang.org/grpc"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

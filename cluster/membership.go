@@ -31,8 +31,8 @@ import (
 	"satld/cluster/internal/peertraffic"
 	"satld/cluster/internal/rpc"
 	"satld/cluster/internal/volumestate"
-	"satld/internal/loop"
-	"satld/internal/storewatch"
+	"satld/internal/store/storewatch"
+	"satld/internal/util/loop"
 	"satld/raft"
 	"satld/swarmspec"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/ca"
 
-	"satld/internal/nodeid"
+	"satld/internal/model/nodeid"
 )
 
 // Problems returns what keeps this node out of its cluster, as far as the node itself knows.

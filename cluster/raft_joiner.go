@@ -15,7 +15,7 @@ import (
 
 	"satld/cluster/internal/clones"
 	"satld/cluster/internal/rpc"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/raft"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"satld/cluster/internal/clones"
 	"satld/cluster/internal/rpc"
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 )
 

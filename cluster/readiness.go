@@ -9,7 +9,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"satld/cluster/internal/rpc"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/raft"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/internal/hostaddr"
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 )
 
 // recordFile is the file with this node's clusterRecord.

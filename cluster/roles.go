@@ -11,8 +11,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/storepeek"
-	"satld/internal/storewatch"
+	"satld/internal/store/storepeek"
+	"satld/internal/store/storewatch"
 	"satld/raft"
 )
 

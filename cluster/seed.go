@@ -19,7 +19,7 @@ import (
 	"satld/cluster/allocator"
 	"satld/cluster/internal/dispatch"
 	"satld/cluster/internal/keys"
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
 	"satld/raft"
 	"satld/swarmspec"
 )

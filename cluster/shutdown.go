@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/raft"
 )
 

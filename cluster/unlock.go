@@ -15,7 +15,7 @@ import (
 
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/rpc"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // ErrLocked is Docker's error for a manager that needs the unlock key.

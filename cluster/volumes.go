@@ -14,7 +14,7 @@ import (
 
 	"satld/cluster/internal/rpc"
 	"satld/cluster/internal/volumestate"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // nudgeTimeout limits the call that tells a node about the end of a move.

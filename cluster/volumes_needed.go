@@ -11,8 +11,8 @@ import (
 
 	"satld/cluster/allocator"
 	"satld/cluster/internal/volumestate"
-	"satld/internal/storepeek"
-	"satld/internal/volumeapi"
+	"satld/internal/model/volumeapi"
+	"satld/internal/store/storepeek"
 )
 
 // readNeededVolumes answers Node.NeededVolumes for a node.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"satld/internal/escape"
+	"satld/internal/util/escape"
 )
 
 // templates parses them at the first use, because most runs of the client show no dashboard.

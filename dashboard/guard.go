@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"satld/internal/textfile"
+	"satld/internal/util/textfile"
 )
 
 const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +

@@ -14,8 +14,8 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/escape"
-	"satld/internal/program"
+	"satld/internal/host/program"
+	"satld/internal/util/escape"
 )
 
 const (

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package events keeps the import path of internal/events from release 9a80fcb.
+// Package events keeps the import path of internal/model/events from release 9a80fcb.
 //
 // Deprecated: it gets no new names.
 package events
@@ -8,7 +8,7 @@ package events
 import (
 	"github.com/docker/docker/api/types/events"
 
-	internal "satld/internal/events"
+	internal "satld/internal/model/events"
 )
 
 // Log is internal.Log.

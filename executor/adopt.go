@@ -17,8 +17,8 @@ import (
 
 	"satld/executor/internal/record"
 	"satld/executor/internal/spec"
-	"satld/internal/loop"
-	"satld/internal/unreadable"
+	"satld/internal/host/unreadable"
+	"satld/internal/util/loop"
 )
 
 // adoption takes over the containers of an earlier daemon.

@@ -2,7 +2,7 @@
 
 package executor
 
-import "satld/internal/condition"
+import "satld/internal/model/condition"
 
 // SetAppHealth records what the verdicts on this node's applications mean for its tasks, by container ID.
 // Nothing is wrong with those that are missing.

@@ -14,7 +14,7 @@ import (
 
 	"satld/executor/internal/record"
 	"satld/healthcheck"
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 	"satld/traffic"
 	"satld/traffic/redirect"
 )

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // background runs the goroutines of this package. They end with the daemon; containers keep

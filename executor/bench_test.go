@@ -11,7 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
-	"satld/internal/events"
+	"satld/internal/model/events"
 	"satld/traffic"
 	"satld/volume"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/executor/internal/mounts"
-	"satld/internal/hostdir"
+	"satld/internal/host/hostdir"
 	"satld/swarmspec"
 )
 

@@ -18,7 +18,7 @@ import (
 
 	"satld/executor/internal/spec"
 	"satld/image"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // CommitRequest holds the parameters of `docker commit`.

@@ -12,7 +12,7 @@ import (
 
 	"satld/executor/internal/files"
 	"satld/executor/internal/record"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/network"
 )
 

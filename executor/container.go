@@ -14,7 +14,7 @@ import (
 	"satld/executor/internal/record"
 	"satld/executor/internal/stop"
 	"satld/healthcheck"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/jail"
 )
 

@@ -18,8 +18,8 @@ import (
 
 	"satld/executor/internal/files"
 	"satld/executor/internal/spec"
-	"satld/internal/fault"
-	"satld/internal/fstree"
+	"satld/internal/host/fstree"
+	"satld/internal/util/fault"
 )
 
 // containerFiles reads and writes the files of containers, running or not. No lock is held

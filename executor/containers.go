@@ -17,9 +17,9 @@ import (
 	"github.com/moby/sys/signal"
 
 	"satld/executor/internal/spec"
-	"satld/internal/fault"
-	"satld/internal/keylock"
-	"satld/internal/loop"
+	"satld/internal/util/fault"
+	"satld/internal/util/keylock"
+	"satld/internal/util/loop"
 	"satld/jail"
 	"satld/network"
 )

@@ -18,7 +18,7 @@ import (
 
 	"satld/executor/internal/record"
 	"satld/healthcheck"
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 )
 
 func controllerOf(t *testing.T, b *bench, task *api.Task) exec.Controller {

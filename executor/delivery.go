@@ -6,8 +6,8 @@ import (
 	"context"
 	"time"
 
-	"satld/internal/loop"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/agent/exec"
 
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 	"satld/traffic"
 )
 

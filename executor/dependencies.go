@@ -11,8 +11,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"golang.org/x/sync/semaphore"
 
-	storelimits "satld/internal/limits"
-	"satld/internal/loop"
+	storelimits "satld/internal/store/limits"
+	"satld/internal/util/loop"
 )
 
 // dependencies holds the secrets and configs that the cluster sent to this node for its tasks.

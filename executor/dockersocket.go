@@ -10,7 +10,7 @@ import (
 	"github.com/docker/docker/api/types/mount"
 
 	"satld/executor/internal/mounts"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // resolveMounts sets the mounts of a new container. of is as in mounts.Resolve.

@@ -18,7 +18,7 @@ import (
 	"satld/executor/internal/spec"
 	"satld/executor/internal/stop"
 	"satld/healthcheck"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 	"satld/network"
 	"satld/traffic"
 )

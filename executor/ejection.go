@@ -14,9 +14,9 @@ import (
 	"satld/executor/internal/outlier"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/internal/condition"
-	"satld/internal/loop"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 )
 
 // checkBatch is the time between the moments at which regular checks begin: waking up costs more than a check.

@@ -8,7 +8,7 @@ import (
 	"satld/executor/internal/outlier"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 )
 
 type failedProber struct{ Prober }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"satld/healthcheck"
-	"satld/internal/diskspace"
+	"satld/internal/model/diskspace"
 )
 
 // listenersFor is how long the listeners of a task are reused: on FreeBSD a sample runs netstat(1), and

@@ -18,11 +18,11 @@ import (
 	"satld/executor/internal/files"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/internal/diskspace"
-	"satld/internal/fstree"
-	"satld/internal/mounttable"
-	"satld/internal/platform"
-	"satld/internal/program"
+	"satld/internal/host/fstree"
+	"satld/internal/host/mounttable"
+	"satld/internal/host/platform"
+	"satld/internal/host/program"
+	"satld/internal/model/diskspace"
 	"satld/jail"
 )
 

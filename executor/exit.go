@@ -9,8 +9,8 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
-	"satld/internal/condition"
-	"satld/internal/loop"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 	"satld/jail"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"satld/executor/internal/stop"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 	"satld/traffic"
 )
 

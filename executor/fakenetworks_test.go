@@ -12,7 +12,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 	"satld/network"
 )
 

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"satld/internal/condition"
-	"satld/internal/loop"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 	"satld/traffic"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/executor/internal/record"
-	"satld/internal/loop"
-	"satld/internal/traits"
+	"satld/internal/model/traits"
+	"satld/internal/util/loop"
 )
 
 // writerPoll is how soon a task notices that it need not wait for a writer that has not ended.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 func TestTaskWaitsForLeavingWriter(t *testing.T) {

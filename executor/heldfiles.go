@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"satld/internal/zfs"
+	"satld/internal/host/zfs"
 )
 
 // ZFS has no event for the release of a hold, which can last for seconds or for days.

@@ -14,8 +14,8 @@ import (
 	registrytypes "github.com/docker/docker/api/types/registry"
 
 	"satld/image"
-	"satld/internal/credentials"
-	"satld/internal/fault"
+	"satld/internal/model/credentials"
+	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
 

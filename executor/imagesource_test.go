@@ -21,8 +21,8 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"satld/image"
-	"satld/internal/condition"
-	"satld/internal/loop"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
 

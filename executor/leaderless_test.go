@@ -10,10 +10,10 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
-	"satld/internal/preset"
-	"satld/internal/restart"
-	"satld/internal/traits"
+	"satld/internal/model/condition"
+	"satld/internal/model/preset"
+	"satld/internal/model/restart"
+	"satld/internal/model/traits"
 )
 
 // Without a leader an unhealthy task that may not be restarted is withdrawn and probed, also by the next daemon. It serves if it

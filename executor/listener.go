@@ -10,8 +10,8 @@ import (
 	"satld/executor/internal/listening"
 	"satld/executor/internal/record"
 	"satld/healthcheck"
-	"satld/internal/loop"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
+	"satld/internal/util/loop"
 )
 
 // mayLackClients reports whether the preset needs to know if a task listens. An unhealthy server may have closed its socket.

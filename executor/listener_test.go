@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"satld/internal/preset"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
+	"satld/internal/model/preset"
 )
 
 func TestNoListenerIsReported(t *testing.T) {

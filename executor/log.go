@@ -9,7 +9,7 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 
 	"satld/executor/internal/record"
-	"satld/internal/events"
+	"satld/internal/model/events"
 )
 
 // logger adds the container and the task to log messages.

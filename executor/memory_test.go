@@ -11,7 +11,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	storelimits "satld/internal/limits"
+	storelimits "satld/internal/store/limits"
 )
 
 func TestTemplatesTakeTurns(t *testing.T) {

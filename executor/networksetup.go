@@ -16,9 +16,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"satld/internal/fault"
-	"satld/internal/loop"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/network"
 	"satld/swarmspec"
 	"satld/traffic"

@@ -10,8 +10,8 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 
 	"satld/healthcheck"
-	"satld/internal/loop"
-	"satld/internal/oom"
+	"satld/internal/host/oom"
+	"satld/internal/util/loop"
 	"satld/jail"
 )
 

@@ -19,7 +19,7 @@ import (
 	"satld/executor/internal/mounts"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/internal/program"
+	"satld/internal/host/program"
 	"satld/jail"
 )
 

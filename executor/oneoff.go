@@ -12,9 +12,9 @@ import (
 	"github.com/moby/swarmkit/v2/template"
 
 	"satld/executor/internal/spec"
-	"satld/internal/fault"
-	"satld/internal/loop"
-	"satld/internal/oneoff"
+	"satld/internal/model/oneoff"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/jail"
 )
 

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 
 	"satld/executor/internal/record"
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 )
 
 // operatorState holds what operators have set on this node. The store has it too. The copy on

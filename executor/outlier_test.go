@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"satld/healthcheck"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 	"satld/traffic"
 )
 

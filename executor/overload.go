@@ -11,7 +11,7 @@ import (
 	"satld/executor/internal/load"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 )
 
 // overloadShown is how long the status keeps an overload, so that it does not change with each probe.

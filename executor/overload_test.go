@@ -12,10 +12,10 @@ import (
 
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/internal/condition"
-	"satld/internal/loop"
-	"satld/internal/preset"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
+	"satld/internal/model/condition"
+	"satld/internal/model/preset"
+	"satld/internal/util/loop"
 	"satld/traffic"
 )
 

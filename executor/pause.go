@@ -8,7 +8,7 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // Pause freezes a container. Until Unpause it gets no traffic and is not probed.

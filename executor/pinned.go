@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"satld/executor/internal/load"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 )
 
 // pinnedAfter is how long clients must have opened no connection until the status says that they miss the new tasks.

@@ -11,9 +11,9 @@ import (
 
 	"satld/executor/internal/listening"
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/loop"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 	"satld/network"
 	"satld/traffic/redirect"
 	"satld/traffic/resolver"

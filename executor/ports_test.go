@@ -11,8 +11,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
+	"satld/internal/model/condition"
 )
 
 // The task listens on the wrong port for 5 minutes.

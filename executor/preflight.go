@@ -14,7 +14,7 @@ import (
 
 	"satld/executor/internal/preflight"
 	"satld/executor/internal/spec"
-	"satld/internal/taskstate"
+	"satld/internal/model/taskstate"
 	"satld/jail"
 )
 

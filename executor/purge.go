@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"satld/executor/internal/record"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/jail"
 )
 

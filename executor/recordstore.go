@@ -5,7 +5,7 @@ package executor
 import (
 	"context"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // recordStore keeps the records of containers on disk.

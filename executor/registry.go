@@ -22,8 +22,8 @@ import (
 	"github.com/docker/docker/pkg/namesgenerator"
 
 	"satld/executor/internal/spec"
-	"satld/internal/fault"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
+	"satld/internal/util/fault"
 	"satld/swarmspec"
 	"satld/traffic/redirect"
 )

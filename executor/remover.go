@@ -16,10 +16,10 @@ import (
 
 	"satld/executor/internal/files"
 	"satld/executor/internal/record"
-	"satld/internal/fault"
-	"satld/internal/fstree"
-	"satld/internal/loop"
-	"satld/internal/zfs"
+	"satld/internal/host/fstree"
+	"satld/internal/host/zfs"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/jail"
 )
 

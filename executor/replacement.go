@@ -6,8 +6,8 @@ import (
 	"context"
 	"time"
 
-	"satld/internal/condition"
-	"satld/internal/traits"
+	"satld/internal/model/condition"
+	"satld/internal/model/traits"
 )
 
 const (

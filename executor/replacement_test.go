@@ -17,8 +17,8 @@ import (
 
 	"satld/executor/internal/record"
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/loop"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 )
 
 var inTurn = map[string]string{healthcheck.LabelReplaceParallelism: "1"}

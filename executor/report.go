@@ -19,9 +19,9 @@ import (
 
 	"satld/executor/internal/record"
 	"satld/healthcheck"
-	"satld/internal/atomicfile"
-	"satld/internal/loop"
-	"satld/internal/reason"
+	"satld/internal/host/atomicfile"
+	"satld/internal/model/reason"
+	"satld/internal/util/loop"
 	"satld/jail"
 )
 

@@ -18,8 +18,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/healthcheck"
-	"satld/internal/reason"
-	"satld/internal/restart"
+	"satld/internal/model/reason"
+	"satld/internal/model/restart"
 )
 
 // reported returns the report of a task that the leader received.

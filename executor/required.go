@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/loop"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
 

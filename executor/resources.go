@@ -15,9 +15,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/executor/internal/spec"
-	"satld/internal/condition"
-	"satld/internal/fault"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
+	"satld/internal/model/condition"
+	"satld/internal/util/fault"
 )
 
 // UpdateResources changes the limits of a container, at once if it is running. Zero values keep

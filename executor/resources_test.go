@@ -11,7 +11,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/jail"
 )
 

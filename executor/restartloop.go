@@ -12,8 +12,8 @@ import (
 
 	"satld/executor/internal/record"
 	"satld/executor/internal/stop"
-	"satld/internal/fault"
-	"satld/internal/loop"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/jail"
 )
 

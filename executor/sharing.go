@@ -9,7 +9,7 @@ import (
 
 	"satld/executor/internal/record"
 	"satld/executor/internal/spec"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/jail"
 	"satld/network"
 )

@@ -14,10 +14,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/executor/internal/stop"
-	"satld/internal/condition"
-	"satld/internal/depends"
-	"satld/internal/fault"
-	"satld/internal/loop"
+	"satld/internal/model/condition"
+	"satld/internal/model/depends"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
 
@@ -36,7 +36,7 @@ const (
 
 var errShuttingDown = fault.Unavailable("this node is shutting down: if its machine stays up, restart satld")
 
-// shutdown stops all containers before the machine is shut down. Package internal/shutdown calls its methods in turn.
+// shutdown stops all containers before the machine is shut down. Package internal/model/shutdown calls its methods in turn.
 type shutdown struct {
 	supervisor *supervisor
 	stopped    []*Container

@@ -12,9 +12,9 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
-	"satld/internal/depends"
-	"satld/internal/loop"
+	"satld/internal/model/condition"
+	"satld/internal/model/depends"
+	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
 

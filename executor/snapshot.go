@@ -15,7 +15,7 @@ import (
 
 	"satld/executor/internal/spec"
 	"satld/healthcheck"
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 	"satld/jail/logfile"
 	"satld/network"
 	"satld/swarmspec"

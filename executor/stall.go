@@ -12,8 +12,8 @@ import (
 
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/internal/condition"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
+	"satld/internal/model/condition"
 	"satld/network"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/internal/condition"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
+	"satld/internal/model/condition"
 )
 
 // hanging makes probes that time out while it is set.

@@ -14,10 +14,10 @@ import (
 
 	"satld/executor/internal/record"
 	"satld/healthcheck"
-	"satld/internal/fault"
-	"satld/internal/loop"
-	"satld/internal/oom"
-	"satld/internal/program"
+	"satld/internal/host/oom"
+	"satld/internal/host/program"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/jail"
 )
 

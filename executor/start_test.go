@@ -12,7 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 	"satld/jail"
 )
 

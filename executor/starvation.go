@@ -5,9 +5,9 @@ package executor
 import (
 	"time"
 
-	"satld/internal/condition"
-	"satld/internal/cpuwait"
-	"satld/internal/loop"
+	"satld/internal/host/cpuwait"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 )
 
 // starvationKept is how long starvation counts. An idle task waits for a CPU only while it is probed.

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"satld/internal/cpuwait"
+	"satld/internal/host/cpuwait"
 )
 
 // runQueue lets a task wait all the time while it is long.

@@ -14,9 +14,9 @@ import (
 
 	"satld/executor/internal/record"
 	"satld/executor/internal/stop"
-	"satld/internal/condition"
-	"satld/internal/fault"
-	"satld/internal/loop"
+	"satld/internal/model/condition"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 )
 
 // killNow kills a container at once.

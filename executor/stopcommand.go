@@ -15,8 +15,8 @@ import (
 
 	"satld/executor/internal/stop"
 	"satld/healthcheck"
-	"satld/internal/fault"
-	"satld/internal/loop"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 )
 
 // LabelStopCommand is the container label with a command that runs in the container before its stop

@@ -15,7 +15,7 @@ import (
 	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 func TestStopCommandForms(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 
 	"satld/executor/internal/stop"
-	"satld/internal/loop"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
+	"satld/internal/util/loop"
 	"satld/network"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"satld/executor/internal/stop"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // StopOverride replaces a task's own way to stop. It expires, so that a client that is killed leaves no

@@ -13,7 +13,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/jail"
 )
 

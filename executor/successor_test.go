@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"satld/executor/internal/stop"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // laggingTraffic spans a node that learns of a stop only after lag.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"satld/executor/internal/stop"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/jail"
 )
 

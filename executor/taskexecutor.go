@@ -18,10 +18,10 @@ import (
 
 	"satld/executor/internal/record"
 	"satld/image"
-	"satld/internal/diskspace"
-	"satld/internal/oom"
-	"satld/internal/platform"
-	"satld/internal/volumeapi"
+	"satld/internal/host/oom"
+	"satld/internal/host/platform"
+	"satld/internal/model/diskspace"
+	"satld/internal/model/volumeapi"
 	"satld/swarmspec"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/template"
 
 	"satld/executor/internal/spec"
-	storelimits "satld/internal/limits"
+	storelimits "satld/internal/store/limits"
 	"satld/jail"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/moby/swarmkit/v2/api"

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"satld/internal/fault"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
+	"satld/internal/util/fault"
 )
 
 // dockerPsArgs are the arguments that Docker's clients send by default.

@@ -8,7 +8,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // TryProbes runs each probe of a spec once against a task whose process runs. It changes nothing about the

@@ -10,8 +10,8 @@ import (
 
 	cerrdefs "github.com/containerd/errdefs"
 
-	"satld/internal/loop"
-	"satld/internal/replica"
+	"satld/internal/model/replica"
+	"satld/internal/util/loop"
 )
 
 // This file is the node's part in keeping the unnamed volumes of a replica: see package replica.

@@ -10,7 +10,7 @@ import (
 
 	"satld/executor/internal/record"
 	"satld/healthcheck"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // handleVerdicts sends a Docker event for each change of verdict, in order, and acts on the

@@ -17,9 +17,9 @@ import (
 	"github.com/docker/docker/api/types/mount"
 	"github.com/moby/sys/symlink"
 
-	"satld/internal/events"
-	"satld/internal/fault"
-	"satld/internal/zfs"
+	"satld/internal/host/zfs"
+	"satld/internal/model/events"
+	"satld/internal/util/fault"
 	"satld/volume"
 )
 

@@ -21,7 +21,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/executor/internal/record"
-	"satld/internal/events"
+	"satld/internal/model/events"
 	"satld/volume"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	cerrdefs "github.com/containerd/errdefs"
 
-	"satld/internal/keylock"
+	"satld/internal/util/keylock"
 	"satld/jail"
 	"satld/volume"
 )

@@ -16,7 +16,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
-	"satld/internal/volumeapi"
+	"satld/internal/model/volumeapi"
 	"satld/volume"
 )
 

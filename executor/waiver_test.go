@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"satld/internal/guess"
-	"satld/internal/preset"
+	"satld/internal/model/guess"
+	"satld/internal/model/preset"
 )
 
 func TestWaivedProbe(t *testing.T) {

@@ -5,7 +5,7 @@ package healthcheck
 import (
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // This file lets a task become healthy that would under Docker's times, although satld probes it more often and more strictly.

@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"satld/healthcheck/probe"
-	"satld/internal/guess"
+	"satld/internal/model/guess"
 )
 
 // behaviour returns the result of a probe that begins at a time after the task's start, and how long it takes.

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"satld/healthcheck/probe"
-	"satld/internal/condition"
-	"satld/internal/diskspace"
-	"satld/internal/program"
+	"satld/internal/host/program"
+	"satld/internal/model/condition"
+	"satld/internal/model/diskspace"
 )
 
 // Limits of the record of a failed deploy.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"satld/healthcheck/probe"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // Fold returns the health after one more result. started is when the container's

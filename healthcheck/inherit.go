@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 
 	"github.com/docker/docker/api/types/container"
 	v1 "github.com/google/go-containerregistry/pkg/v1"

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"satld/healthcheck/probe"
-	"satld/internal/preset"
+	"satld/internal/model/preset"
 )
 
 // Container labels for what Docker's Healthcheck has no field for. They are

@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // Options configure a Monitor. Every field may be zero.

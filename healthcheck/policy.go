@@ -10,7 +10,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/healthcheck/probe"
-	"satld/internal/guess"
+	"satld/internal/model/guess"
 )
 
 // Spec is what declares a task's probe.

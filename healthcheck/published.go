@@ -9,7 +9,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 )
 
 // TightenSpec fills in the unset timings of a service that publishes a port, with

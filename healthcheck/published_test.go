@@ -9,7 +9,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 )
 
 // tightened applies the defaults of a published service to a healthcheck without labels.

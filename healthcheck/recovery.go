@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"satld/healthcheck/probe"
-	"satld/internal/probeoutput"
+	"satld/internal/model/probeoutput"
 )
 
 // This file keeps the preset's minutes for tasks that may be starting or recovering.

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/healthcheck/probe"
-	"satld/internal/guess"
+	"satld/internal/model/guess"
 )
 
 // Settings are a probe's settings in effect, with defaults and profile applied.

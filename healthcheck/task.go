@@ -9,7 +9,7 @@ import (
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/guess"
+	"satld/internal/model/guess"
 )
 
 // SpecOf returns what declares the probe of a task in the cluster's store.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"satld/healthcheck/probe"
-	"satld/internal/guess"
+	"satld/internal/model/guess"
 )
 
 // This file lets a task run without a probe that the preset has taken from its image. That may be meant for

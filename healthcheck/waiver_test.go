@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/guess"
+	"satld/internal/model/guess"
 )
 
 func TestImageProbeIsWaived(t *testing.T) {

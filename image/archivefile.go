@@ -11,8 +11,8 @@ import (
 	"os"
 	"path"
 
-	"satld/internal/fault"
-	"satld/internal/fstree"
+	"satld/internal/host/fstree"
+	"satld/internal/util/fault"
 )
 
 // archiveFile is an image archive that can be read in any order, because the

@@ -14,7 +14,7 @@ import (
 
 	"github.com/vbatts/tar-split/tar/storage"
 
-	"satld/internal/fstree"
+	"satld/internal/host/fstree"
 )
 
 // archiveRecord records an archive without the content of its files while it is written, in the

@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/bsdsys"
-	"satld/internal/mounttable"
-	"satld/internal/platform"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/mounttable"
+	"satld/internal/host/platform"
 )
 
 // copyPrefix begins the names of the temporary directories where BuildKit mounts a root again to read it.

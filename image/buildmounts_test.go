@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"satld/internal/mounttable"
+	"satld/internal/host/mounttable"
 )
 
 func TestNullfsCopies(t *testing.T) {

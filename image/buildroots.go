@@ -18,12 +18,12 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/atomicfile"
-	"satld/internal/fault"
-	"satld/internal/fstree"
-	"satld/internal/keylock"
-	"satld/internal/mounttable"
-	"satld/internal/unreadable"
+	"satld/internal/host/atomicfile"
+	"satld/internal/host/fstree"
+	"satld/internal/host/mounttable"
+	"satld/internal/host/unreadable"
+	"satld/internal/util/fault"
+	"satld/internal/util/keylock"
 )
 
 // BuildRoots has the files of builds. A root begins as a stack of layers. Steps of a build

@@ -11,7 +11,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/mounttable"
+	"satld/internal/host/mounttable"
 )
 
 // step begins a root on layers, writes a file, commits the root and returns its layers.

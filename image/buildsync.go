@@ -9,10 +9,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"satld/internal/atomicfile"
-	"satld/internal/fstree"
-	"satld/internal/platform"
-	"satld/internal/unreadable"
+	"satld/internal/host/atomicfile"
+	"satld/internal/host/fstree"
+	"satld/internal/host/platform"
+	"satld/internal/host/unreadable"
 )
 
 // A build changes many small files, and would take twice as long if it waited for the disk each

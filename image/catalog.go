@@ -14,11 +14,11 @@ import (
 	"sync"
 	"time"
 
-	"satld/internal/atomicfile"
-	"satld/internal/diskspace"
-	"satld/internal/fault"
-	"satld/internal/fstree"
-	"satld/internal/unreadable"
+	"satld/internal/host/atomicfile"
+	"satld/internal/host/fstree"
+	"satld/internal/host/unreadable"
+	"satld/internal/model/diskspace"
+	"satld/internal/util/fault"
 )
 
 // catalog is the list of images, with their names and configs. Each image in it

@@ -16,7 +16,7 @@ import (
 	"github.com/moby/buildkit/frontend/dockerfile/shell"
 	"github.com/moby/sys/signal"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 var errNUL = errors.New("the changes contain a NUL character")

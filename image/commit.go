@@ -13,9 +13,9 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"satld/internal/fault"
-	"satld/internal/fstree"
-	"satld/internal/loop"
+	"satld/internal/host/fstree"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 )
 
 // Commit describes an image to make from a container.

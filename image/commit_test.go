@@ -17,7 +17,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/fstree"
+	"satld/internal/host/fstree"
 )
 
 // changed makes changes of all kinds in a container's root. Their times are fixed.

@@ -10,7 +10,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // config is an image's config, which identifies the image and lists its layers.

@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"satld/internal/fstree"
+	"satld/internal/host/fstree"
 )
 
 // copier creates a root by copying the layers over each other. It is slow and

@@ -11,7 +11,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"satld/internal/fstree"
+	"satld/internal/host/fstree"
 )
 
 // TestLayersWithWhiteouts runs the FreeBSD method on Linux: layers that keep the

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"satld/internal/mounttable"
+	"satld/internal/host/mounttable"
 )
 
 // HasState reports whether dir holds the state of a daemon that was started

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"sync"
 
-	"satld/internal/unreadable"
+	"satld/internal/host/unreadable"
 )
 
 // damageError reports a file whose content is not what was written.

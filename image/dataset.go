@@ -7,9 +7,9 @@ import (
 	"crypto/rand"
 	"strings"
 
-	"satld/internal/command"
-	"satld/internal/fault"
-	"satld/internal/zfs"
+	"satld/internal/host/command"
+	"satld/internal/host/zfs"
+	"satld/internal/util/fault"
 )
 
 // The datasets that satld keeps for images below its root dataset:

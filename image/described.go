@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // described is an image as its archive describes it.

@@ -15,7 +15,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/vbatts/tar-split/tar/storage"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // The messages of these errors are complete, like Docker's: they do not name the

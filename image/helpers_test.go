@@ -15,7 +15,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/mounttable"
+	"satld/internal/host/mounttable"
 	"satld/test/filetest"
 )
 

@@ -17,9 +17,9 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
-	"satld/internal/mounttable"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
+	"satld/internal/host/mounttable"
 	"satld/test/jailtest"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"satld/internal/credentials"
+	"satld/internal/model/credentials"
 )
 
 // Image is a stored image.

@@ -12,7 +12,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // Import creates an image from an archive of a root file system, as `docker import`

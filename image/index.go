@@ -13,7 +13,7 @@ import (
 
 	"github.com/distribution/reference"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // index lists the images and their names. It is immutable: methods that change

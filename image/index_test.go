@@ -10,7 +10,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/registries"
+	"satld/internal/host/registries"
 )
 
 func testID(c byte) string { return "sha256:" + strings.Repeat(string(c), 64) }

@@ -6,9 +6,9 @@ import (
 	"context"
 	"fmt"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
-	"satld/internal/mounttable"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
+	"satld/internal/host/mounttable"
 )
 
 // ZFSOff is the value of Config.ZFSRoot that selects plain copies on any file

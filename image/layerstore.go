@@ -16,10 +16,10 @@ import (
 	"strconv"
 	"sync"
 
-	"satld/internal/diskspace"
-	"satld/internal/fstree"
-	"satld/internal/keylock"
-	"satld/internal/unreadable"
+	"satld/internal/host/fstree"
+	"satld/internal/host/unreadable"
+	"satld/internal/model/diskspace"
+	"satld/internal/util/keylock"
 )
 
 // layerStore has the unpacked layers, each once for all images. Whatever needs a

@@ -9,7 +9,7 @@ import (
 
 	"github.com/containerd/platforms"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // Load reads a `docker save` or OCI archive. It loads all images in it or, after

@@ -12,8 +12,8 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 
-	"satld/internal/reason"
-	"satld/internal/registries"
+	"satld/internal/host/registries"
+	"satld/internal/model/reason"
 )
 
 // lookUp returns the digest of a name, and the platforms that it has images for. It fetches the manifest only if

@@ -11,7 +11,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // maxNestedLists bounds how many manifest lists are read below the first one.

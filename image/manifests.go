@@ -13,8 +13,8 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/opencontainers/go-digest"
 
-	"satld/internal/atomicfile"
-	"satld/internal/fault"
+	"satld/internal/host/atomicfile"
+	"satld/internal/util/fault"
 )
 
 // Manifests lead from a registry's digest to an image's ID: the manifest lists if there are any, and then the

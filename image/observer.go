@@ -7,7 +7,7 @@ import (
 	"io"
 	"sync/atomic"
 
-	"satld/internal/imageuse"
+	"satld/internal/host/imageuse"
 )
 
 // Observe tells o from now on how images arrive and are used.

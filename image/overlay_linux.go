@@ -17,11 +17,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/atomicfile"
-	"satld/internal/fault"
-	"satld/internal/fstree"
-	"satld/internal/loop"
-	"satld/internal/mounttable"
+	"satld/internal/host/atomicfile"
+	"satld/internal/host/fstree"
+	"satld/internal/host/mounttable"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 )
 
 // newOverlay returns the overlay, or the full copy if the file system of the

@@ -19,8 +19,8 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/diskspace"
-	"satld/internal/mounttable"
+	"satld/internal/host/mounttable"
+	"satld/internal/model/diskspace"
 )
 
 // TestManyLayers mounts more layers than fit in a page of mount options with

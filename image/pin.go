@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/opencontainers/go-digest"
 
-	"satld/internal/registries"
+	"satld/internal/host/registries"
 )
 
 // Pin returns ref with the ID of its image as the digest, if the image was built, loaded or imported and

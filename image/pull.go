@@ -16,9 +16,9 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"golang.org/x/sync/errgroup"
 
-	"satld/internal/fault"
-	"satld/internal/reason"
-	"satld/internal/registries"
+	"satld/internal/host/registries"
+	"satld/internal/model/reason"
+	"satld/internal/util/fault"
 )
 
 // pullParallel is how many layers are fetched at once, as in Docker.

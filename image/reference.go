@@ -9,7 +9,7 @@ import (
 	"github.com/distribution/reference"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // parseName normalises a name as Docker does: it adds docker.io, library/ and

@@ -17,9 +17,9 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
-	"satld/internal/fault"
-	"satld/internal/reason"
-	"satld/internal/registries"
+	"satld/internal/host/registries"
+	"satld/internal/model/reason"
+	"satld/internal/util/fault"
 )
 
 // listAt returns a manifest list whose nested lists are in a registry.

@@ -7,9 +7,9 @@ import (
 	"errors"
 	"os"
 
-	"satld/internal/fstree"
-	"satld/internal/mounttable"
-	"satld/internal/zfs"
+	"satld/internal/host/fstree"
+	"satld/internal/host/mounttable"
+	"satld/internal/host/zfs"
 )
 
 // This file keeps names of releases 9a80fcb and 3095a71.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 )
 
 // reserve is a file that takes a little space, which is freed on a full disk: deleting

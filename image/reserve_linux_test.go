@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"satld/internal/diskspace"
+	"satld/internal/model/diskspace"
 )
 
 // Hard links hold the space of the reserve and of the previous index here, as a ZFS snapshot would.

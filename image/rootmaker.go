@@ -5,9 +5,9 @@ package image
 import (
 	"context"
 
-	"satld/internal/command"
-	"satld/internal/fstree"
-	"satld/internal/platform"
+	"satld/internal/host/command"
+	"satld/internal/host/fstree"
+	"satld/internal/host/platform"
 )
 
 // rootMaker creates the root of a container from layers, in the container's

@@ -18,11 +18,11 @@ import (
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/atomicfile"
-	"satld/internal/fault"
-	"satld/internal/fstree"
-	"satld/internal/keylock"
-	"satld/internal/unreadable"
+	"satld/internal/host/atomicfile"
+	"satld/internal/host/fstree"
+	"satld/internal/host/unreadable"
+	"satld/internal/util/fault"
+	"satld/internal/util/keylock"
 )
 
 // containerRoots gives each container a root file system, and records which image

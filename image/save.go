@@ -10,7 +10,7 @@ import (
 	"io"
 	"time"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // Save writes the named images as a `docker save` archive: the config and layers of

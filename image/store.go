@@ -15,11 +15,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/command"
-	"satld/internal/fault"
-	"satld/internal/fstree"
-	"satld/internal/mounttable"
-	"satld/internal/registries"
+	"satld/internal/host/command"
+	"satld/internal/host/fstree"
+	"satld/internal/host/mounttable"
+	"satld/internal/host/registries"
+	"satld/internal/util/fault"
 )
 
 // Config configures a Store.

@@ -14,7 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"satld/internal/fstree"
+	"satld/internal/host/fstree"
 )
 
 // take commits a root by making its upper directory the new layer, so that nothing is copied. It returns

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/fstree"
+	"satld/internal/host/fstree"
 )
 
 // filesOf describes everything in a layer's files.

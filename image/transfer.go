@@ -16,8 +16,8 @@ import (
 	"github.com/distribution/reference"
 	"github.com/klauspost/compress/zstd"
 
-	"satld/internal/fault"
-	"satld/internal/fstree"
+	"satld/internal/host/fstree"
+	"satld/internal/util/fault"
 )
 
 // Nodes exchange images as a sequence of parts: the image's config, and the layers that the receiver

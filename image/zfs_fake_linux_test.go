@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
-	"satld/internal/mounttable"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
+	"satld/internal/host/mounttable"
 	"satld/test/fakefreebsd"
 )
 

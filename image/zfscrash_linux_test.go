@@ -9,8 +9,8 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"satld/internal/command"
-	"satld/internal/mounttable"
+	"satld/internal/host/command"
+	"satld/internal/host/mounttable"
 	"satld/test/testutil"
 )
 

@@ -17,9 +17,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/command"
-	"satld/internal/fstree"
-	"satld/internal/mounttable"
+	"satld/internal/host/command"
+	"satld/internal/host/fstree"
+	"satld/internal/host/mounttable"
 )
 
 // zfsPool simulates zfs(8), mount(8) and umount(8) of a FreeBSD host. All its

@@ -12,11 +12,11 @@ import (
 	"strings"
 	"syscall"
 
-	"satld/internal/diskspace/meter"
-	"satld/internal/fstree"
-	"satld/internal/keylock"
-	"satld/internal/mounttable"
-	"satld/internal/zfs"
+	"satld/internal/host/fstree"
+	"satld/internal/host/meter"
+	"satld/internal/host/mounttable"
+	"satld/internal/host/zfs"
+	"satld/internal/util/keylock"
 )
 
 // zfsRoots creates roots as clones of ZFS datasets. Each stack of layers that a

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/jail/internal/ocijail"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 )
 
 // hostScript runs a script in a directory of the host.

@@ -3,8 +3,8 @@
 package jail
 
 import (
-	"satld/internal/bsdsys"
-	"satld/internal/cpuwait"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/cpuwait"
 )
 
 func cpuWait(pid int) (cpuwait.Sample, error) { return bsdsys.CPUWait(pid) }

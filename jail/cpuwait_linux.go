@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"satld/internal/cpuwait"
+	"satld/internal/host/cpuwait"
 	"satld/jail/cgroup"
 )
 

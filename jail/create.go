@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/jail/internal/oci"
 	"satld/jail/logfile"
 	"satld/jail/shim"

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/jail/shim"
 )
 

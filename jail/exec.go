@@ -14,8 +14,8 @@ import (
 
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
-	"satld/internal/diskspace"
-	"satld/internal/fault"
+	"satld/internal/model/diskspace"
+	"satld/internal/util/fault"
 	"satld/jail/internal/oci"
 	"satld/jail/shim"
 )

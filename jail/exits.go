@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/jail/internal/oci"
 	"satld/jail/shim"
 )

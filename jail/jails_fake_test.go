@@ -23,7 +23,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 	"satld/test/fakefreebsd"
 	"satld/test/fakefreebsd/world"
 	"satld/test/testutil"

@@ -14,8 +14,8 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/bsdsys"
-	"satld/internal/mounttable"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/mounttable"
 	"satld/jail/internal/ocijail"
 	"satld/jail/shim"
 	"satld/test/fakefreebsd/toolkernel"

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
 	"satld/jail/internal/ocijail"
 )
 

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"satld/internal/keylock"
+	"satld/internal/util/keylock"
 	"satld/jail/internal/oci"
 	"satld/jail/shim"
 )

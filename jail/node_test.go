@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/jail/shim"
 	"satld/test/testutil"
 )

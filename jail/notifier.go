@@ -5,7 +5,7 @@ package jail
 import (
 	"sync"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // notifier wakes goroutines that wait for a change of a container's state. They must then read

@@ -5,7 +5,7 @@ package jail
 import (
 	"maps"
 
-	"satld/internal/oom"
+	"satld/internal/host/oom"
 )
 
 // MemoryKills returns how many processes the kernel has killed for memory in some containers that still run, by their

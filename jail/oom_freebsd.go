@@ -2,7 +2,7 @@
 
 package jail
 
-import "satld/internal/oom"
+import "satld/internal/host/oom"
 
 func (m *Manager) countOOMKills(ids []string) map[string]oom.Kills {
 	log, err := oom.ReadJailLog()

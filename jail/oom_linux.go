@@ -3,7 +3,7 @@
 package jail
 
 import (
-	"satld/internal/oom"
+	"satld/internal/host/oom"
 	"satld/jail/cgroup"
 )
 

@@ -2,7 +2,7 @@
 
 package jail
 
-import "satld/internal/bsdsys"
+import "satld/internal/host/bsdsys"
 
 // reachedLimit returns the limit of open files that a process has reached, or 0.
 func reachedLimit(pid int) uint64 {

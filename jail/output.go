@@ -10,7 +10,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/jail/logfile"
 	"satld/jail/shim"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/bsdsys"
+	"satld/internal/host/bsdsys"
 	"satld/jail/internal/ocijail"
 )
 

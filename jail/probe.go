@@ -7,9 +7,9 @@ import (
 	"io"
 	"sync"
 
-	"satld/internal/fault"
-	"satld/internal/loop"
-	"satld/internal/program"
+	"satld/internal/host/program"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/jail/internal/oci"
 )
 

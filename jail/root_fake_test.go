@@ -8,7 +8,7 @@ import (
 	"os"
 	"testing"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/test/fakefreebsd"
 	"satld/test/fakefreebsd/world"
 

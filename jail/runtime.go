@@ -16,7 +16,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"satld/internal/oom"
+	"satld/internal/host/oom"
 )
 
 // Exit is how a container's first process ended.

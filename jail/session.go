@@ -11,7 +11,7 @@ import (
 
 	"github.com/creack/pty"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/jail/internal/oci"
 	"satld/jail/shim"
 )

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/jail/shim"
 )
 

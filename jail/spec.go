@@ -3,7 +3,7 @@
 package jail
 
 import (
-	"satld/internal/resources"
+	"satld/internal/model/resources"
 	"satld/jail/internal/oci"
 	"satld/jail/internal/ocijail"
 	"satld/jail/internal/runc"

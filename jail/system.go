@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"satld/internal/finding"
-	"satld/internal/platform"
+	"satld/internal/host/finding"
+	"satld/internal/host/platform"
 	"satld/jail/internal/oci"
 )
 

@@ -6,8 +6,8 @@ import (
 	"context"
 	"os"
 
-	"satld/internal/finding"
-	"satld/internal/platform"
+	"satld/internal/host/finding"
+	"satld/internal/host/platform"
 	"satld/jail/internal/oci"
 	"satld/jail/internal/ocijail"
 	"satld/jail/internal/runc"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"satld/internal/cpuwait"
+	"satld/internal/host/cpuwait"
 	"satld/jail/internal/oci"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/moby/sys/user"
 
-	"satld/internal/fault"
-	"satld/internal/fstree"
+	"satld/internal/host/fstree"
+	"satld/internal/util/fault"
 	"satld/jail/internal/oci"
 )
 

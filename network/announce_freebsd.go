@@ -5,7 +5,7 @@ package network
 import (
 	"net"
 
-	"satld/internal/bsdsys"
+	"satld/internal/host/bsdsys"
 )
 
 func findInterface(name string) (*net.Interface, error) { return net.InterfaceByName(name) }

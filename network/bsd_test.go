@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 )
 
 // bsd simulates ifconfig(8), route(8), netstat(1), sysctl(8), arp(8) and ndp(8)

@@ -3,8 +3,8 @@
 package network
 
 import (
-	"satld/internal/bsdsys"
-	"satld/internal/command"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
 )
 
 // newLinks returns the links of this system.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/keylock"
-	"satld/internal/loop"
+	"satld/internal/util/keylock"
+	"satld/internal/util/loop"
 )
 
 // containers connects containers to networks. Work on one container is done by

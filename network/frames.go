@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"satld/internal/bsdsys"
+	"satld/internal/host/bsdsys"
 )
 
 // frame is a forwarding entry of a tunnel on FreeBSD: frames for a hardware address

@@ -16,8 +16,8 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
 	"satld/test/fakefreebsd/toolkernel"
 	"satld/test/jailtest"
 )

@@ -16,7 +16,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/finding"
+	"satld/internal/host/finding"
 )
 
 func (l *netlinkLinks) boot(context.Context) (string, error) {

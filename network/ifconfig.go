@@ -7,8 +7,8 @@ import (
 	"errors"
 	"fmt"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
 )
 
 // ifconfig changes the network of a FreeBSD host. Addresses, routes and the stacks of jails are left

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"satld/internal/bsdsys"
+	"satld/internal/host/bsdsys"
 )
 
 // parseNetstat parses `netstat -rn` and returns all routes except for the

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"satld/internal/bsdsys"
+	"satld/internal/host/bsdsys"
 	"satld/test/fakefreebsd/toolkernel"
 )
 

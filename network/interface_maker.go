@@ -10,8 +10,8 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
 )
 
 // interfaceMaker creates interfaces on FreeBSD, where that takes several steps.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 	"satld/test/fakefreebsd/toolkernel"
 	"satld/test/jailtest"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 )
 
 // enableIPv6 gives a container's interfaces their IPv6 addresses. ns is its namespace, where IPv6

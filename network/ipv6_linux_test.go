@@ -15,7 +15,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/vishvananda/netlink"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/test/nettest"
 )
 

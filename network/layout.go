@@ -13,7 +13,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 )
 
 var (

@@ -8,8 +8,8 @@ import (
 
 	"time"
 
-	"satld/internal/finding"
-	"satld/internal/sockets"
+	"satld/internal/host/finding"
+	"satld/internal/host/sockets"
 )
 
 // links changes the host's interfaces, on Linux or

@@ -13,9 +13,9 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
-	"satld/internal/finding"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
+	"satld/internal/host/finding"
 )
 
 // ifconfigLinks implements links for FreeBSD. A container's namespace is its VNET jail, whose name is the

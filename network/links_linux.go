@@ -19,9 +19,9 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
-	"satld/internal/platform"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
+	"satld/internal/host/platform"
 )
 
 // netlinkLinks implements links for Linux with rtnetlink.

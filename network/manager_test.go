@@ -18,7 +18,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/finding"
+	"satld/internal/host/finding"
 )
 
 // fakeLinks is a simulated host.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 )
 
 // nsfsMagic is the file system type that statfs(2) returns for a name of a

@@ -6,8 +6,8 @@ import (
 	"context"
 	"strings"
 
-	"satld/internal/bsdsys"
-	"satld/internal/finding"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/finding"
 )
 
 // offloadChanges returns the change, if one is needed, that makes both ends of an epair compute

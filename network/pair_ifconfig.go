@@ -12,9 +12,9 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
-	"satld/internal/loop"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
+	"satld/internal/util/loop"
 )
 
 // attach creates the jail's links. It skips what an interrupted attempt has done

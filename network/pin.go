@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // pinEvery is less than the 5 s after which a jail verifies a new IPv6 neighbour (net.inet6.icmp6.nd6_delay).

@@ -10,7 +10,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/datapath"
+	"satld/internal/model/datapath"
 	"satld/network/internal/pathprobe"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/datapath"
+	"satld/internal/model/datapath"
 	"satld/test/nettest"
 )
 

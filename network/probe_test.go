@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/datapath"
+	"satld/internal/model/datapath"
 )
 
 // awaitAnswers probes an address until exactly some forms are answered.

@@ -8,8 +8,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
 )
 
 // relayKind marks the interfaces of a relay, whose ID is its address. See ownedLink.

@@ -11,7 +11,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/nfbatch"
+	"satld/internal/host/nfbatch"
 )
 
 // The hook of nftables' bridge family that precedes the choice of a port, and a priority before br_netfilter.

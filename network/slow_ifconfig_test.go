@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 	"satld/test/fakefreebsd/toolkernel"
 )
 

@@ -5,7 +5,7 @@ package network
 import (
 	"context"
 
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 )
 
 // Sockets samples the sockets of an attached container. On Linux that also works after its

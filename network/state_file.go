@@ -15,8 +15,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"satld/internal/atomicfile"
-	"satld/internal/unreadable"
+	"satld/internal/host/atomicfile"
+	"satld/internal/host/unreadable"
 )
 
 // stateFile keeps the state on disk. Each change is written before anything

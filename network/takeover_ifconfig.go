@@ -9,7 +9,7 @@ import (
 	"maps"
 	"net/netip"
 
-	"satld/internal/bsdsys"
+	"satld/internal/host/bsdsys"
 )
 
 // answer implements links with proxy entries that have the bridge's hardware address.

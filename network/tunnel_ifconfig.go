@@ -12,7 +12,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/bsdsys"
+	"satld/internal/host/bsdsys"
 )
 
 // tunnel implements links with a vxlan(4) interface, which is a member of the

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/test/nettest"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"sync"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
 )
 
 // tunnelTables decides where frames for other nodes go on FreeBSD. The bridge's

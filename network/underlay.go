@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
 )
 
 // InnerPool is where nodes get their addresses in the Underlay from. Only FreeBSD hosts see them.

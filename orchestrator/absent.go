@@ -9,9 +9,9 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/restart"
-	"satld/internal/taskstate"
-	"satld/internal/traits"
+	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
 	"satld/swarmspec"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/liveness"
+	"satld/internal/model/liveness"
 )
 
 func slowStart(*api.Task) script { return script{start: time.Minute} }

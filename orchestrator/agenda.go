@@ -11,10 +11,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/condition"
-	"satld/internal/limits"
-	"satld/internal/loop"
-	"satld/internal/storepeek"
+	"satld/internal/model/condition"
+	"satld/internal/store/limits"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/loop"
 )
 
 // A look reads a whole service, and each task causes several events on its way to RUNNING. So looks after

@@ -8,9 +8,9 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
-	"satld/internal/restart"
-	"satld/internal/taskstate"
+	"satld/internal/model/condition"
+	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
 )
 
 // An attempt is a task of a job or a migration that was told to start. This file has what may cut it short, and what follows.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/preset"
-	"satld/internal/restart"
+	"satld/internal/model/preset"
+	"satld/internal/model/restart"
 
 	"github.com/moby/swarmkit/v2/api"
 )

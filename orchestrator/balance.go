@@ -11,7 +11,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/taskstate"
+	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/placement"
 	"satld/swarmspec"
 )

@@ -9,10 +9,10 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
-	"satld/internal/reason"
-	"satld/internal/restart"
-	"satld/internal/taskstate"
+	"satld/internal/model/condition"
+	"satld/internal/model/reason"
+	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
 )
 
 // DefaultDelay is the restart delay of a spec that sets none.

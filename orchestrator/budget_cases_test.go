@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/restart"
+	"satld/internal/model/restart"
 
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"

@@ -9,10 +9,10 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
-	"satld/internal/loop"
-	"satld/internal/rolloutstate"
-	"satld/internal/taskstate"
+	"satld/internal/model/condition"
+	"satld/internal/model/rolloutstate"
+	"satld/internal/model/taskstate"
+	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
 

@@ -10,10 +10,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/api/defaults"
 
-	"satld/internal/condition"
-	"satld/internal/replica"
-	"satld/internal/taskstate"
-	"satld/internal/traits"
+	"satld/internal/model/condition"
+	"satld/internal/model/replica"
+	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
 )
 
 // cause is why a task should go. This file has what it changes about a replacement.

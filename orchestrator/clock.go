@@ -8,8 +8,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/restart"
-	"satld/internal/taskstate"
+	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
 )
 
 // clockPlanner moves timestamps that lie in the future back to now. They were

@@ -8,8 +8,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/loop"
-	"satld/internal/taskstate"
+	"satld/internal/model/taskstate"
+	"satld/internal/util/loop"
 	"satld/orchestrator/internal/placement"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/datapath"
+	"satld/internal/model/datapath"
 )
 
 // besideCut returns a service with a task on each of some nodes, the oldest first. Node n3 reaches neither n1 nor n2.

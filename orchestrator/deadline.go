@@ -9,8 +9,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/loop"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/restart"
-	"satld/internal/taskstate"
+	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
 )
 
 // drainPlanner moves tasks away from draining nodes, as many at a time as the service's update

@@ -10,10 +10,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/loop"
-	"satld/internal/storepeek"
-	"satld/internal/taskstate"
-	"satld/internal/traits"
+	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/loop"
 )
 
 // LabelDrainDeadline is the node label that limits how long tasks keep running once the node

@@ -11,10 +11,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/loop"
-	"satld/internal/storepeek"
-	"satld/internal/taskstate"
-	"satld/internal/traits"
+	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/loop"
 )
 
 // DrainStep is how far a task has come in leaving a draining node.

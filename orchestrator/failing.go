@@ -7,10 +7,10 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
-	"satld/internal/loop"
-	"satld/internal/restart"
-	"satld/internal/taskstate"
+	"satld/internal/model/condition"
+	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
+	"satld/internal/util/loop"
 )
 
 // StableAfter is how long a task must run after failures for its slot to have recovered.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/jobrun"
-	"satld/internal/limits"
+	"satld/internal/model/jobrun"
+	"satld/internal/store/limits"
 )
 
 // This file deletes tasks. SwarmKit's reaper cannot be used for that: it also deletes the task that has a slot's

@@ -11,7 +11,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/limits"
+	"satld/internal/store/limits"
 )
 
 func TestPlanHistory(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/replica"
-	"satld/internal/traits"
+	"satld/internal/model/replica"
+	"satld/internal/model/traits"
 	"satld/swarmspec"
 )
 

@@ -6,8 +6,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/guess"
+	"satld/internal/model/condition"
+	"satld/internal/model/guess"
 )
 
 // This file tells tasks whether the probe that the preset has taken from their image has ever passed in their service.

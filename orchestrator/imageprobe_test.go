@@ -9,9 +9,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/guess"
-	"satld/internal/preset"
+	"satld/internal/model/condition"
+	"satld/internal/model/guess"
+	"satld/internal/model/preset"
 )
 
 func TestTasksLearnWhetherTheImageProbeFits(t *testing.T) {

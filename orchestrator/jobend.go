@@ -8,10 +8,10 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/jobrun"
-	"satld/internal/loop"
-	"satld/internal/restart"
-	"satld/internal/taskstate"
+	"satld/internal/model/jobrun"
+	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
+	"satld/internal/util/loop"
 )
 
 // resultWait is how long a new leader waits for the results of runs before it enforces their timeouts.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/loop"
-	"satld/internal/revision"
-	"satld/internal/rolloutstate"
+	"satld/internal/model/revision"
+	"satld/internal/model/rolloutstate"
+	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
 

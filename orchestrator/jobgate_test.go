@@ -11,7 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/revision"
+	"satld/internal/model/revision"
 	"satld/swarmspec"
 )
 

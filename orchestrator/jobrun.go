@@ -8,7 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/jobrun"
+	"satld/internal/model/jobrun"
 	"satld/swarmspec"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/jobrun"
-	"satld/internal/taskstate"
+	"satld/internal/model/jobrun"
+	"satld/internal/model/taskstate"
 )
 
 // jobPlanner plans replicated and global jobs. A task is first prepared, and then told to start in a write of its

@@ -12,9 +12,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/jobrun"
-	"satld/internal/revision"
-	"satld/internal/storepeek"
+	"satld/internal/model/jobrun"
+	"satld/internal/model/revision"
+	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 )
 

@@ -10,13 +10,13 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 
-	"satld/internal/jobrun"
-	"satld/internal/loop"
-	"satld/internal/restart"
-	"satld/internal/revision"
-	"satld/internal/rolloutstate"
-	"satld/internal/taskstate"
-	"satld/internal/traits"
+	"satld/internal/model/jobrun"
+	"satld/internal/model/restart"
+	"satld/internal/model/revision"
+	"satld/internal/model/rolloutstate"
+	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
+	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
 

@@ -6,8 +6,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/jobrun"
-	"satld/internal/revision"
+	"satld/internal/model/jobrun"
+	"satld/internal/model/revision"
 )
 
 // startsRun reports whether an update of a job to a spec starts a run. In SwarmKit every update does, but a

@@ -4,8 +4,8 @@ package orchestrator
 
 import (
 	"satld/healthcheck"
-	"satld/internal/restart"
-	"satld/internal/taskstate"
+	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
 	"satld/swarmspec"
 )
 

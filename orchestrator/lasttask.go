@@ -8,9 +8,9 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/liveness"
-	"satld/internal/stopmark"
-	"satld/internal/traits"
+	"satld/internal/model/liveness"
+	"satld/internal/model/stopmark"
+	"satld/internal/model/traits"
 	"satld/swarmspec"
 )
 

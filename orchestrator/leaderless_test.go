@@ -9,8 +9,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/condition"
-	"satld/internal/restart"
+	"satld/internal/model/condition"
+	"satld/internal/model/restart"
 )
 
 // reportRestarts reports that a task's node has restarted it, and its state after that.

@@ -9,7 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
-	"satld/internal/jobrun"
+	"satld/internal/model/jobrun"
 	"satld/swarmspec"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
-	"satld/internal/loop"
-	"satld/internal/traits"
+	"satld/internal/model/condition"
+	"satld/internal/model/traits"
+	"satld/internal/util/loop"
 )
 
 // quorum is the majority that planned stops must leave to the members of a service. See docs/reference/scheduling.md.

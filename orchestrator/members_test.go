@@ -10,10 +10,10 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
-	"satld/internal/rolloutstate"
-	"satld/internal/taskstate"
-	"satld/internal/traits"
+	"satld/internal/model/condition"
+	"satld/internal/model/rolloutstate"
+	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
 )
 
 func withMembers(spec *api.ServiceSpec) {

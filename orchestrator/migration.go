@@ -9,12 +9,12 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/depends"
-	"satld/internal/jobrun"
-	"satld/internal/restart"
-	"satld/internal/revision"
-	"satld/internal/storepeek"
-	"satld/internal/taskstate"
+	"satld/internal/model/depends"
+	"satld/internal/model/jobrun"
+	"satld/internal/model/restart"
+	"satld/internal/model/revision"
+	"satld/internal/model/taskstate"
+	"satld/internal/store/storepeek"
 )
 
 // migrationPlanner applies the rules of jobs to the migration of a Compose project. That is stored as a replicated

@@ -11,8 +11,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/condition"
-	"satld/internal/depends"
+	"satld/internal/model/condition"
+	"satld/internal/model/depends"
 	"satld/swarmspec"
 )
 

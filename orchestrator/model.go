@@ -7,8 +7,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/revision"
-	"satld/internal/rolloutstate"
+	"satld/internal/model/revision"
+	"satld/internal/model/rolloutstate"
 )
 
 // findModel returns a task of the version that served before the present update: the newest old task or,

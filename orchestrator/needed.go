@@ -9,8 +9,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/replica"
-	"satld/internal/storepeek"
+	"satld/internal/model/replica"
+	"satld/internal/store/storepeek"
 	"satld/orchestrator/internal/placement"
 	"satld/swarmspec"
 )

@@ -14,11 +14,11 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/limits"
-	"satld/internal/liveness"
-	"satld/internal/loop"
-	"satld/internal/storepeek"
-	"satld/internal/storewatch"
+	"satld/internal/model/liveness"
+	"satld/internal/store/limits"
+	"satld/internal/store/storepeek"
+	"satld/internal/store/storewatch"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 
-	"satld/internal/taskstate"
+	"satld/internal/model/taskstate"
 )
 
 // The leader changes the placement in a task's copy of its service's spec. This file recovers the spec that the

@@ -12,8 +12,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/revision"
-	"satld/internal/storepeek"
+	"satld/internal/model/revision"
+	"satld/internal/store/storepeek"
 )
 
 // Change is applied to the store in full, or not at all if the objects that it

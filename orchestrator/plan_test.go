@@ -15,7 +15,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"pgregory.net/rapid"
 
-	"satld/internal/restart"
+	"satld/internal/model/restart"
 	"satld/raft"
 )
 

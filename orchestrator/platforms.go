@@ -11,8 +11,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/scheduler"
 
-	"satld/internal/platform"
-	"satld/internal/taskstate"
+	"satld/internal/host/platform"
+	"satld/internal/model/taskstate"
 )
 
 // notOnly begins a constraint that excludes FreeBSD nodes that run only FreeBSD's programs.

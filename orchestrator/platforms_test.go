@@ -9,8 +9,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/platform"
-	"satld/internal/taskstate"
+	"satld/internal/host/platform"
+	"satld/internal/model/taskstate"
 )
 
 func nodeOn(os, arch, label string) *api.Node {

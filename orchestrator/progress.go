@@ -10,9 +10,9 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/jobrun"
-	"satld/internal/rolloutstate"
-	"satld/internal/taskstate"
+	"satld/internal/model/jobrun"
+	"satld/internal/model/rolloutstate"
+	"satld/internal/model/taskstate"
 )
 
 // progress is how far a rollout has come in one slot.

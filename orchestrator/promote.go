@@ -8,9 +8,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/condition"
-	"satld/internal/fault"
-	"satld/internal/rolloutstate"
+	"satld/internal/model/condition"
+	"satld/internal/model/rolloutstate"
+	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/reason"
+	"satld/internal/model/reason"
 	"satld/swarmspec"
 	"satld/test/testutil"
 )

@@ -8,9 +8,9 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
-	"satld/internal/depends"
-	"satld/internal/storepeek"
+	"satld/internal/model/condition"
+	"satld/internal/model/depends"
+	"satld/internal/store/storepeek"
 )
 
 // A dependency is loose if LabelAfter lacks it, like a plain or optional one of a Compose file. Deploys keep that

@@ -9,9 +9,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/condition"
-	"satld/internal/depends"
-	"satld/internal/storepeek"
+	"satld/internal/model/condition"
+	"satld/internal/model/depends"
+	"satld/internal/store/storepeek"
 )
 
 func TestDependenciesOfARestart(t *testing.T) {

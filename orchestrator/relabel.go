@@ -10,8 +10,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
-	"satld/internal/depends"
-	"satld/internal/preset"
+	"satld/internal/model/depends"
+	"satld/internal/model/preset"
 )
 
 // relabelPlanner keeps healthcheck.LiveLabels, the back-off and the dependencies up to date in running tasks, whose

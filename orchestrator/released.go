@@ -5,7 +5,7 @@ package orchestrator
 import (
 	"time"
 
-	"satld/internal/restart"
+	"satld/internal/model/restart"
 
 	"github.com/moby/swarmkit/v2/api"
 )

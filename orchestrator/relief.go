@@ -7,9 +7,9 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
-	"satld/internal/preset"
-	"satld/internal/restart"
+	"satld/internal/model/condition"
+	"satld/internal/model/preset"
+	"satld/internal/model/restart"
 )
 
 // reliefPlanner starts the successors of unhealthy tasks before these are stopped, if the service has the preset. Each is a

@@ -10,9 +10,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/preset"
-	"satld/internal/taskstate"
+	"satld/internal/model/condition"
+	"satld/internal/model/preset"
+	"satld/internal/model/taskstate"
 )
 
 // allUnhealthy returns a service with a label, whose three tasks wait to be replaced.

@@ -14,8 +14,8 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/taskstate"
+	"satld/internal/model/condition"
+	"satld/internal/model/taskstate"
 )
 
 // MayReplace reports whether an unhealthy task may be stopped and replaced now,

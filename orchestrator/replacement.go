@@ -8,10 +8,10 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
-	"satld/internal/loop"
-	"satld/internal/preset"
-	"satld/internal/taskstate"
+	"satld/internal/model/condition"
+	"satld/internal/model/preset"
+	"satld/internal/model/taskstate"
+	"satld/internal/util/loop"
 )
 
 // replacement is the one way from a task to its successor: place, prepare, prove, stop. It stores no step, because

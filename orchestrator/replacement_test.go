@@ -13,10 +13,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/condition"
-	"satld/internal/preset"
-	"satld/internal/taskstate"
-	"satld/internal/traits"
+	"satld/internal/model/condition"
+	"satld/internal/model/preset"
+	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
 	"satld/swarmspec"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/replica"
+	"satld/internal/model/replica"
 )
 
 func TestCarryReplicaID(t *testing.T) {

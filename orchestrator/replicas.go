@@ -11,10 +11,10 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/replica"
-	"satld/internal/restart"
-	"satld/internal/taskstate"
-	"satld/internal/traits"
+	"satld/internal/model/replica"
+	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
 )
 
 // maxFilled bounds how many slots one plan fills. The next plan follows at once,

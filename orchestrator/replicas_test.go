@@ -11,7 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/replica"
+	"satld/internal/model/replica"
 )
 
 var epoch = time.Unix(1_700_000_000, 0)

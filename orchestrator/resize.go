@@ -10,9 +10,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/condition"
-	"satld/internal/storepeek"
-	"satld/internal/taskstate"
+	"satld/internal/model/condition"
+	"satld/internal/model/taskstate"
+	"satld/internal/store/storepeek"
 	"satld/orchestrator/internal/placement"
 )
 

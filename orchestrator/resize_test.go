@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"

@@ -8,13 +8,13 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
-	"satld/internal/jobrun"
-	"satld/internal/liveness"
-	"satld/internal/loop"
-	"satld/internal/restart"
-	"satld/internal/rolloutstate"
-	"satld/internal/taskstate"
+	"satld/internal/model/condition"
+	"satld/internal/model/jobrun"
+	"satld/internal/model/liveness"
+	"satld/internal/model/restart"
+	"satld/internal/model/rolloutstate"
+	"satld/internal/model/taskstate"
+	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/revision"
-	"satld/internal/rolloutstate"
-	"satld/internal/storepeek"
+	"satld/internal/model/revision"
+	"satld/internal/model/rolloutstate"
+	"satld/internal/store/storepeek"
 )
 
 // Revisions returns the history of a service with the present outcome of its current revision, or nil if the service is gone.

@@ -9,8 +9,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/api/defaults"
 
-	"satld/internal/restart"
-	"satld/internal/rolloutstate"
+	"satld/internal/model/restart"
+	"satld/internal/model/rolloutstate"
 )
 
 // rollout is a service's change from one spec to another.

@@ -10,10 +10,10 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
-	"satld/internal/revision"
-	"satld/internal/rolloutstate"
-	"satld/internal/taskstate"
+	"satld/internal/model/condition"
+	"satld/internal/model/revision"
+	"satld/internal/model/rolloutstate"
+	"satld/internal/model/taskstate"
 )
 
 // failOverdue marks new tasks as failed if they missed their start deadline, or their node had to restart them.

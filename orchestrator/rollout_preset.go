@@ -9,11 +9,11 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/api/defaults"
 
-	"satld/internal/condition"
-	"satld/internal/loop"
-	"satld/internal/preset"
-	"satld/internal/restart"
-	"satld/internal/traits"
+	"satld/internal/model/condition"
+	"satld/internal/model/preset"
+	"satld/internal/model/restart"
+	"satld/internal/model/traits"
+	"satld/internal/util/loop"
 )
 
 // This file has what the preset changes about the outcome of a rollout. See docs/reference/health/rollouts.md, "With the preset".

@@ -12,9 +12,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/condition"
-	"satld/internal/preset"
-	"satld/internal/restart"
+	"satld/internal/model/condition"
+	"satld/internal/model/preset"
+	"satld/internal/model/restart"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/taskstate"
+	"satld/internal/model/taskstate"
 )
 
 // advance marks new tasks as proven and stops the old tasks that they replace.

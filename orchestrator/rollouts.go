@@ -9,8 +9,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/revision"
-	"satld/internal/rolloutstate"
+	"satld/internal/model/revision"
+	"satld/internal/model/rolloutstate"
 	"satld/swarmspec"
 )
 

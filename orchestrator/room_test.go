@@ -9,7 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/taskstate"
+	"satld/internal/model/taskstate"
 )
 
 // TestRoom checks how many slots may have their old, serving task stopped at a

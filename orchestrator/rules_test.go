@@ -11,8 +11,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
-	"satld/internal/restart"
-	"satld/internal/taskstate"
+	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
 )
 
 // stoppingTask returns a task that was ordered to stop some time ago and has not ended.

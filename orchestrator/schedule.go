@@ -7,9 +7,9 @@ import (
 
 	"github.com/robfig/cron/v3"
 
-	"satld/internal/crontab"
-	"satld/internal/jobrun"
-	"satld/internal/revision"
+	"satld/internal/model/crontab"
+	"satld/internal/model/jobrun"
+	"satld/internal/model/revision"
 )
 
 const (

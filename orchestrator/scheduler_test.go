@@ -12,7 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/taskstate"
+	"satld/internal/model/taskstate"
 )
 
 // No time passes in this test: every task is placed without a wait.

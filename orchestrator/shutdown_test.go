@@ -10,7 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 	"satld/swarmspec"
 )
 

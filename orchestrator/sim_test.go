@@ -22,7 +22,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/liveness"
+	"satld/internal/model/liveness"
 	"satld/raft"
 )
 

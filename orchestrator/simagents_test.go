@@ -13,8 +13,8 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/condition"
-	"satld/internal/storepeek"
+	"satld/internal/model/condition"
+	"satld/internal/store/storepeek"
 )
 
 // allocate moves tasks from NEW to PENDING, as SwarmKit's allocator does.

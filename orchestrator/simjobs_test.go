@@ -10,8 +10,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/revision"
-	"satld/internal/storepeek"
+	"satld/internal/model/revision"
+	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
 )
 
 func (s *sim) service() (svc *api.Service) {

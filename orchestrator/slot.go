@@ -10,7 +10,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/liveness"
+	"satld/internal/model/liveness"
 )
 
 // slotKey identifies a slot: by number, or by node for a global service.

@@ -13,9 +13,9 @@ import (
 	"github.com/moby/swarmkit/v2/manager/constraint"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 
-	"satld/internal/guess"
-	"satld/internal/replica"
-	"satld/internal/taskstate"
+	"satld/internal/model/guess"
+	"satld/internal/model/replica"
+	"satld/internal/model/taskstate"
 )
 
 // snapshot is a service at a point in time: its view, and what follows from it.

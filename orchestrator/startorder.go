@@ -9,13 +9,13 @@ import (
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/depends"
-	"satld/internal/jobrun"
-	"satld/internal/restart"
-	"satld/internal/revision"
-	"satld/internal/rolloutstate"
-	"satld/internal/taskstate"
-	"satld/internal/traits"
+	"satld/internal/model/depends"
+	"satld/internal/model/jobrun"
+	"satld/internal/model/restart"
+	"satld/internal/model/revision"
+	"satld/internal/model/rolloutstate"
+	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
 	"satld/swarmspec"
 )
 

@@ -5,7 +5,7 @@ package orchestrator
 import (
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/taskstate"
+	"satld/internal/model/taskstate"
 )
 
 // taskStates has the states of a view's tasks, which are decoded once for all planners.

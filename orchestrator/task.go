@@ -13,9 +13,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/restart"
-	"satld/internal/taskstate"
+	"satld/internal/model/condition"
+	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
 	"satld/swarmspec"
 )
 

@@ -5,8 +5,8 @@ package orchestrator
 import (
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
-	"satld/internal/restart"
+	"satld/internal/model/condition"
+	"satld/internal/model/restart"
 )
 
 // This file has the rules for a Compose service without the key restart. See unstated.Window.

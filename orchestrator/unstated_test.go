@@ -9,8 +9,8 @@ import (
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
-	"satld/internal/restart/unstated"
+	"satld/internal/model/condition"
+	"satld/internal/model/restart/unstated"
 )
 
 func withoutRestartKey(spec *api.ServiceSpec) {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/revision"
-	"satld/internal/rolloutstate"
+	"satld/internal/model/revision"
+	"satld/internal/model/rolloutstate"
 )
 
 // Scaling up and down can leave a rollout with only a task that it does not watch.

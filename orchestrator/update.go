@@ -12,9 +12,9 @@ import (
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/revision"
-	"satld/internal/rolloutstate"
-	"satld/internal/taskstate"
+	"satld/internal/model/revision"
+	"satld/internal/model/rolloutstate"
+	"satld/internal/model/taskstate"
 	"satld/swarmspec"
 )
 

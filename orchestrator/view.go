@@ -11,8 +11,8 @@ import (
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/storepeek"
-	"satld/internal/taskstate"
+	"satld/internal/model/taskstate"
+	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 )
 

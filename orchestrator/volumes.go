@@ -11,8 +11,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/taskstate"
-	"satld/internal/traits"
+	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
 	"satld/swarmspec"
 )
 

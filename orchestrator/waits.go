@@ -9,7 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/taskstate"
+	"satld/internal/model/taskstate"
 )
 
 // DelayText describes what delays a task that has not started, such as "restart

@@ -13,8 +13,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/restart"
-	"satld/internal/storepeek"
+	"satld/internal/model/restart"
+	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 )
 

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"satld/internal/firewall"
-	"satld/internal/loop"
+	"satld/internal/host/firewall"
+	"satld/internal/util/loop"
 	"satld/traffic/redirect"
 )
 

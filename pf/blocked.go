@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"satld/internal/firewall"
-	"satld/internal/reason"
+	"satld/internal/host/firewall"
+	"satld/internal/model/reason"
 	"satld/network"
 	"satld/traffic/redirect"
 )

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"satld/internal/command"
-	"satld/internal/finding"
+	"satld/internal/host/command"
+	"satld/internal/host/finding"
 )
 
 // Topic is that of the findings about pf.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/finding"
+	"satld/internal/host/finding"
 )
 
 func TestCheckFindsADefaultBlock(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 	"satld/traffic/redirect"
 )
 

@@ -2,7 +2,7 @@
 
 package pf
 
-import "satld/internal/bsdsys"
+import "satld/internal/host/bsdsys"
 
 // killStates kills states through /dev/pf, which takes some microseconds for each. It
 // returns how many existed.

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 	"satld/traffic/redirect"
 )
 

@@ -27,8 +27,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
 	"satld/traffic/redirect"
 )
 

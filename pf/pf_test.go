@@ -14,7 +14,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 	"satld/traffic/redirect"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 )
 
 // memory simulates pf(4) and pfctl(8) as far as this package uses them. Its behaviour was

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 	"satld/traffic/redirect"
 )
 

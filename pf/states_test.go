@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 	"satld/traffic/redirect"
 )
 

@@ -11,7 +11,7 @@ import (
 	hraft "github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"filippo.io/age"
 	hraft "github.com/hashicorp/raft"
 
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 )
 
 // encryptedSnapshots are snapshots whose content is encrypted in the files. Their metadata, which

@@ -10,7 +10,7 @@ import (
 
 	hraft "github.com/hashicorp/raft"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // Run observes this node's leadership until ctx is done. It runs lead while this node leads

@@ -13,7 +13,7 @@ import (
 
 	hraft "github.com/hashicorp/raft"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // Server is a server in the cluster's configuration.

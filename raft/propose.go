@@ -13,7 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 var _ state.Proposer = (*Proposer)(nil)

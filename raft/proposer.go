@@ -13,7 +13,7 @@ import (
 	hraft "github.com/hashicorp/raft"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // These settings decide how fast a cluster notices the loss of its leader. They

@@ -14,8 +14,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/limits"
-	"satld/internal/storepeek"
+	"satld/internal/store/limits"
+	"satld/internal/store/storepeek"
 )
 
 // A snapshot is a header (magic, index of the last command) followed by chunks.

@@ -15,7 +15,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 )
 
 // HasState reports whether dir contains the state of a cluster that Open would continue. A

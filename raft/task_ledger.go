@@ -11,8 +11,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/limits"
-	"satld/internal/storepeek"
+	"satld/internal/store/limits"
+	"satld/internal/store/storepeek"
 )
 
 // smallService is the size of its tasks up to which the ledger does not affect a service, so

@@ -12,7 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/limits"
+	"satld/internal/store/limits"
 )
 
 var megabyte = []string{strings.Repeat("x", 1<<20-1024)} // just within limits.ServiceSpec

@@ -10,9 +10,9 @@ import (
 	"github.com/moby/swarmkit/v2/api/naming"
 
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/portaddr"
-	"satld/internal/replica"
+	"satld/internal/model/condition"
+	"satld/internal/model/portaddr"
+	"satld/internal/model/replica"
 	"satld/network"
 	"satld/traffic"
 	"satld/traffic/redirect"

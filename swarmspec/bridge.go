@@ -10,7 +10,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/network"
 	"satld/traffic"
 )

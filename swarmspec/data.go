@@ -9,7 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/traits"
+	"satld/internal/model/traits"
 )
 
 // LabelBindPlacement is the service label that lets tasks leave the directories that they mount. Its only

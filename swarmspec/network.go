@@ -9,7 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/traits"
+	"satld/internal/model/traits"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/preset"
-	"satld/internal/software"
+	"satld/internal/model/preset"
+	"satld/internal/model/software"
 )
 
 // peerSoftware returns which containers resolve a service's name to its task in spite of its virtual IP. None

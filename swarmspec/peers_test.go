@@ -7,8 +7,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/preset"
-	"satld/internal/software"
+	"satld/internal/model/preset"
+	"satld/internal/model/software"
 )
 
 func TestPeersBypassOnlyThePresetsVirtualIPOfOneReplica(t *testing.T) {

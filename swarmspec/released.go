@@ -7,7 +7,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/traits"
+	"satld/internal/model/traits"
 )
 
 // Release 0.5.0 exports these names. New code reads a traits.Description.

@@ -5,8 +5,8 @@ package swarmspec
 import (
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/depends"
-	"satld/internal/taskstate"
+	"satld/internal/model/depends"
+	"satld/internal/model/taskstate"
 )
 
 const (

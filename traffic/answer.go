@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 )
 
 // lookup resolves one reading of a name.

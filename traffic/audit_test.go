@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/traffic/redirect"
 )
 

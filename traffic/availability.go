@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // Availability is what this node knows about the tasks of a service.

@@ -5,7 +5,7 @@ package traffic
 import (
 	"net/netip"
 
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 	"satld/traffic/redirect"
 )
 

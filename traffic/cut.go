@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/traffic/redirect"
 )
 

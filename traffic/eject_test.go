@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 	"satld/network"
 	"satld/traffic/redirect"
 )

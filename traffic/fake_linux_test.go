@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 	"satld/pf"
 	"satld/test/fakefreebsd"
 	"satld/test/fakefreebsd/world"

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 	"satld/network"
 	"satld/pf"
 	"satld/test/jailtest"

@@ -2,7 +2,7 @@
 
 package traffic
 
-import "satld/internal/condition"
+import "satld/internal/model/condition"
 
 // Earlier releases, and programs that were written for them, know a backend's state as flags. Only this
 // file reads and writes those; all other code uses a condition.Standing or a condition.Choice.

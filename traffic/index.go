@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 )
 
 // index has the values with each key, in no order. A value may be there several times.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 )
 
 // lastingOutage is how long writes to the packet filter must fail before the cluster is told.

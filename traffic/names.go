@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // tasksPrefix starts the names that list the tasks of a service, as in Docker.

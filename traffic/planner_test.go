@@ -15,7 +15,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 	"satld/network"
 	"satld/traffic/redirect"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // progress records which generation of a Table the packet filter holds, and why it

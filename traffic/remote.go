@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"slices"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // SetRemote replaces the backends of other nodes. They are in pools and names like

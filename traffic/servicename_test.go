@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"satld/internal/software"
+	"satld/internal/model/software"
 	"satld/network"
 )
 

@@ -7,8 +7,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"satld/internal/condition"
-	"satld/internal/loop"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 )
 
 // Snapshot holds all that names depend on, so that another process can resolve them.

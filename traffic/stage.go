@@ -9,7 +9,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 	"satld/traffic/redirect"
 )
 

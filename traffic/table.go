@@ -16,8 +16,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"satld/internal/condition"
-	"satld/internal/loop"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 	"satld/traffic/redirect"
 )
 

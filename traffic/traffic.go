@@ -29,7 +29,7 @@ import (
 	"net/netip"
 	"time"
 
-	"satld/internal/software"
+	"satld/internal/model/software"
 	"satld/traffic/redirect"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 	"satld/network"
 	"satld/traffic/redirect"
 )

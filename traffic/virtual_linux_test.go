@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/network"
 	"satld/test/nettest"
 	"satld/test/testutil"

@@ -19,9 +19,9 @@ import (
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/atomicfile"
-	"satld/internal/command"
-	"satld/internal/fstree"
+	"satld/internal/host/atomicfile"
+	"satld/internal/host/command"
+	"satld/internal/host/fstree"
 )
 
 // btrfs stores the data of a volume as a subvolume, with these directories beside it.

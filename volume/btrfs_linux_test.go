@@ -17,7 +17,7 @@ import (
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 
 	"satld/test/testutil"
 )

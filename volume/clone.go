@@ -11,10 +11,10 @@ import (
 	"os"
 	"strings"
 
-	"satld/internal/atomicfile"
-	"satld/internal/fault"
-	"satld/internal/fstree"
-	"satld/internal/replica"
+	"satld/internal/host/atomicfile"
+	"satld/internal/host/fstree"
+	"satld/internal/model/replica"
+	"satld/internal/util/fault"
 )
 
 // composePrefix begins the labels of Compose and Docker. Compose would treat a clone with them as its own

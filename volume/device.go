@@ -13,10 +13,10 @@ import (
 	"strings"
 	"time"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
-	"satld/internal/fault"
-	"satld/internal/mounttable"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
+	"satld/internal/host/mounttable"
+	"satld/internal/util/fault"
 )
 
 // mountTimeout limits a call of mount(8) or umount(8). A file server may answer late.

@@ -16,9 +16,9 @@ import (
 	"github.com/docker/go-units"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/atomicfile"
-	"satld/internal/fstree"
-	"satld/internal/mounttable"
+	"satld/internal/host/atomicfile"
+	"satld/internal/host/fstree"
+	"satld/internal/host/mounttable"
 )
 
 // directories stores volumes as plain directories, on any file system. A snapshot is a complete copy,

@@ -17,7 +17,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 )
 
 func TestDirectoryConformance(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"satld/internal/fstree"
+	"satld/internal/host/fstree"
 )
 
 // These directories exist in a volume only while it is being filled. The copy is renamed when

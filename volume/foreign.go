@@ -8,7 +8,7 @@ import (
 	"path"
 	"slices"
 
-	"satld/internal/zfs"
+	"satld/internal/host/zfs"
 )
 
 // Other programs take and destroy snapshots of ZFS volumes too. Users can list, restore and copy these foreign

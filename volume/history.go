@@ -12,9 +12,9 @@ import (
 	"github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
 
-	"satld/internal/diskspace"
-	"satld/internal/events"
-	"satld/internal/fault"
+	"satld/internal/model/diskspace"
+	"satld/internal/model/events"
+	"satld/internal/util/fault"
 )
 
 // The storage knows which snapshots exist, and the record when they were taken. A change begins with a

@@ -15,8 +15,8 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/atomicfile"
-	"satld/internal/fault"
+	"satld/internal/host/atomicfile"
+	"satld/internal/util/fault"
 )
 
 // identityName is the name of a file, which no volume can have.

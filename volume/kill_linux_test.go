@@ -16,7 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/fstree"
+	"satld/internal/host/fstree"
 	"satld/test/testutil"
 )
 

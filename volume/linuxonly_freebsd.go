@@ -4,7 +4,7 @@ package volume
 
 import (
 	"errors"
-	"satld/internal/command"
+	"satld/internal/host/command"
 )
 
 // localKind returns the kind of storage for new volumes in dir.

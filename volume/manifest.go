@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/fstree"
+	"satld/internal/host/fstree"
 )
 
 // manifest is the state of all files below a directory at one moment. Comparing two shows which files

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 )
 
 // flushMapped makes sure that later writes to mapped files change their ctime. Linux sets it when a

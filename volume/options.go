@@ -15,8 +15,8 @@ import (
 	"github.com/docker/go-units"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/fault"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
+	"satld/internal/util/fault"
 )
 
 // properties are the settings of a volume that satld stores itself, parsed from its driver

@@ -3,7 +3,7 @@
 package volume
 
 import (
-	"satld/internal/volumeapi"
+	"satld/internal/model/volumeapi"
 )
 
 // PlacementLabel is the label that says which nodes a task with a volume may run on. The only

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	"github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
 
-	"satld/internal/diskspace"
-	"satld/internal/fault"
+	"satld/internal/model/diskspace"
+	"satld/internal/util/fault"
 )
 
 // Remove deletes a volume and its data. A volume that containers have is an

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // labelPrefix is the prefix of the labels of volumes that satld uses.

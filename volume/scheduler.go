@@ -12,9 +12,9 @@ import (
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
-	"satld/internal/events"
-	"satld/internal/loop"
-	"satld/internal/zfs"
+	"satld/internal/host/zfs"
+	"satld/internal/model/events"
+	"satld/internal/util/loop"
 )
 
 // Scheduler takes the snapshots that the labels of volumes ask for, and removes old ones. It leaves

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"satld/internal/events"
+	"satld/internal/model/events"
 )
 
 // fakeSnapshots holds volumes with snapshots in memory.

@@ -14,8 +14,8 @@ import (
 	"github.com/docker/go-units"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/fault"
-	"satld/internal/zfs"
+	"satld/internal/host/zfs"
+	"satld/internal/util/fault"
 )
 
 // Snapshot is the state of a volume's data at an earlier moment.

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"satld/internal/diskspace"
-	"satld/internal/diskspace/meter"
-	"satld/internal/loop"
+	"satld/internal/host/meter"
+	"satld/internal/model/diskspace"
+	"satld/internal/util/loop"
 )
 
 const (

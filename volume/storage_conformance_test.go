@@ -17,7 +17,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 )
 
 // conformance tests that a storage keeps the contract of the interface. All storages take the same

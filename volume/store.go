@@ -18,14 +18,14 @@ import (
 	"github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
 
-	"satld/internal/command"
-	"satld/internal/diskspace/meter"
-	"satld/internal/events"
-	"satld/internal/fault"
-	"satld/internal/keylock"
-	"satld/internal/loop"
-	"satld/internal/platform"
-	"satld/internal/unreadable"
+	"satld/internal/host/command"
+	"satld/internal/host/meter"
+	"satld/internal/host/platform"
+	"satld/internal/host/unreadable"
+	"satld/internal/model/events"
+	"satld/internal/util/fault"
+	"satld/internal/util/keylock"
+	"satld/internal/util/loop"
 )
 
 // Config configures a Store.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 )
 
 // Subpath returns a path for a file or directory in a volume that is mounted, and a function

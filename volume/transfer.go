@@ -13,7 +13,7 @@ import (
 	"github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // A move copies a volume to another node in passes, while containers use it. Before the last pass,

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 	"satld/test/testutil"
 )
 

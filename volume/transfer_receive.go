@@ -16,9 +16,9 @@ import (
 	"github.com/docker/go-units"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/atomicfile"
-	"satld/internal/fault"
-	"satld/internal/fstree"
+	"satld/internal/host/atomicfile"
+	"satld/internal/host/fstree"
+	"satld/internal/util/fault"
 	"satld/volume/mirror"
 )
 

@@ -15,9 +15,9 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/fault"
-	"satld/internal/fstree"
-	"satld/internal/mounttable"
+	"satld/internal/host/fstree"
+	"satld/internal/host/mounttable"
+	"satld/internal/util/fault"
 	"satld/volume/mirror"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // A pass of a move is a sequence of parts. The first is a passHeader, and each of the others has the

@@ -12,9 +12,9 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/docker/go-units"
 
-	"satld/internal/command"
-	"satld/internal/fault"
-	"satld/internal/platform"
+	"satld/internal/host/command"
+	"satld/internal/host/platform"
+	"satld/internal/util/fault"
 )
 
 // fixedOptions are the options that only a new volume can get, with what to do instead.

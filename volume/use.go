@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // Hold records that a container has an existing volume, as Create does for a new one. mounted

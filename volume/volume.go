@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"time"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // Driver is the name of the only volume driver, as in Docker.

@@ -17,10 +17,10 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/docker/go-units"
 
-	"satld/internal/command"
-	"satld/internal/diskspace/meter"
-	"satld/internal/fault"
-	"satld/internal/zfs"
+	"satld/internal/host/command"
+	"satld/internal/host/meter"
+	"satld/internal/host/zfs"
+	"satld/internal/util/fault"
 )
 
 // datasets stores the data of a volume as the dataset ROOT/volumes/NAME. It stays mounted at the

@@ -20,8 +20,8 @@ import (
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/command"
-	"satld/internal/zfs"
+	"satld/internal/host/command"
+	"satld/internal/host/zfs"
 	"satld/test/testutil"
 )
 

@@ -8,7 +8,7 @@ import (
 	"os"
 	"testing"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 )
 
 func TestZFSChildrenOfBoundDirectory(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"syscall"
 
-	"satld/internal/bsdsys"
-	"satld/internal/mounttable"
-	"satld/internal/zfs"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/mounttable"
+	"satld/internal/host/zfs"
 )
 
 // mount makes sure that path shows the volume's own dataset. Usually that takes no call of zfs(8).

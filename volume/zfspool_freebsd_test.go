@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 	"satld/test/jailtest"
 )
 

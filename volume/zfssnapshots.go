@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"satld/internal/fault"
-	"satld/internal/zfs"
+	"satld/internal/host/zfs"
+	"satld/internal/util/fault"
 )
 
 // snapshot succeeds if the snapshot exists.

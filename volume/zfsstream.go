@@ -12,8 +12,8 @@ import (
 	"regexp"
 	"slices"
 
-	"satld/internal/command"
-	"satld/internal/fault"
+	"satld/internal/host/command"
+	"satld/internal/util/fault"
 )
 
 // streamHeader is the line before a stream of zfs-send(8): the name of the snapshot, and that of

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 )
 
 // FromNode returns a function for Options.List. It converts the containers that list

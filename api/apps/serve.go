@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"time"
 
-	"satld/internal/porthealth"
+	"satld/internal/host/porthealth"
 )
 
 // Handler serves GET, HEAD and OPTIONS /satl/v1/apps/{name}/health: a verdict as JSON, with status 200

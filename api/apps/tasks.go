@@ -5,7 +5,7 @@ package apps
 import (
 	"time"
 
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 )
 
 // firstWrite is how long a new container may take to say in its status file that it is healthy.

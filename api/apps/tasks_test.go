@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 )
 
 func TestEffectsOnTasks(t *testing.T) {

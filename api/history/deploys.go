@@ -13,9 +13,9 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/loop"
-	"satld/internal/storepeek"
-	"satld/internal/storewatch"
+	"satld/internal/store/storepeek"
+	"satld/internal/store/storewatch"
+	"satld/internal/util/loop"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

@@ -12,8 +12,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/executor"
-	"satld/internal/loop"
-	"satld/internal/resources"
+	"satld/internal/model/resources"
+	"satld/internal/util/loop"
 )
 
 // statsTimeout keeps a container that hangs from delaying the others for long.

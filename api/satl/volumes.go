@@ -5,7 +5,7 @@ package satl
 import (
 	"time"
 
-	"satld/internal/volumeapi"
+	"satld/internal/model/volumeapi"
 )
 
 // Types that nodes also send to each other.

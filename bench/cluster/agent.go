@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
 

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"satld/cluster/peers"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/traffic"
 	"satld/traffic/redirect"
 )

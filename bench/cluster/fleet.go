@@ -23,7 +23,7 @@ import (
 
 	"satld/cluster/peers"
 	"satld/cluster/peertest"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/swarmspec"
 	"satld/traffic"
 )

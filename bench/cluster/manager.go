@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sync/errgroup"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

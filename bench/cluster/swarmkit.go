@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // managerCommand makes this program SwarmKit's manager.

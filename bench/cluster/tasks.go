@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"satld/cluster/peers"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

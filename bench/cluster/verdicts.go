@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

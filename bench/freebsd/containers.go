@@ -15,7 +15,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -20,7 +20,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/client"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

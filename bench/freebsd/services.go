@@ -17,8 +17,8 @@ import (
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/bsdsys"
-	"satld/internal/loop"
+	"satld/internal/host/bsdsys"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -19,7 +19,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"satld/bench/internal/profile"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -28,7 +28,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/bench/internal/profile"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // How often each operation is repeated.

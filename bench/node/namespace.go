@@ -8,7 +8,7 @@ import (
 
 	"github.com/vishvananda/netns"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // inNamespace opens a socket in the network namespace at a path, or in this process's own if that is "".

@@ -15,7 +15,7 @@ import (
 	"github.com/moby/buildkit/snapshot"
 
 	"satld/image"
-	"satld/internal/mounttable"
+	"satld/internal/host/mounttable"
 	"satld/test/testutil"
 )
 

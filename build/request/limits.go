@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"strings"
 
-	"satld/internal/resources"
+	"satld/internal/model/resources"
 )
 
 // BuildKit has no limits for steps, but passes on the name of a cgroup for them. The limits of a build

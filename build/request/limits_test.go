@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"testing"
 
-	"satld/internal/resources"
+	"satld/internal/model/resources"
 )
 
 func TestLimits(t *testing.T) {

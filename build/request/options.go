@@ -9,8 +9,8 @@ import (
 
 	"github.com/docker/go-units"
 
-	"satld/internal/credentials"
-	"satld/internal/resources"
+	"satld/internal/model/credentials"
+	"satld/internal/model/resources"
 )
 
 // Options are those of a build.

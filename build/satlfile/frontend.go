@@ -16,7 +16,7 @@ import (
 	"github.com/moby/buildkit/solver/pb"
 	"github.com/opencontainers/go-digest"
 
-	"satld/internal/textfile"
+	"satld/internal/util/textfile"
 )
 
 // ABIArg is the build argument with the ABI of the packages that PKG installs.

@@ -20,8 +20,8 @@ import (
 	"github.com/moby/buildkit/identity"
 
 	"satld/build/satlfile"
-	"satld/internal/fstree"
-	"satld/internal/platform"
+	"satld/internal/host/fstree"
+	"satld/internal/host/platform"
 	"satld/jail"
 	"satld/network"
 )

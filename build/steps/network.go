@@ -16,8 +16,8 @@ import (
 	"github.com/moby/buildkit/solver/pb"
 
 	"satld/build/request"
-	"satld/internal/platform"
-	"satld/internal/resolvconf"
+	"satld/internal/host/platform"
+	"satld/internal/host/resolvconf"
 	"satld/jail"
 	"satld/network"
 )

@@ -20,8 +20,8 @@ import (
 	"github.com/moby/buildkit/executor"
 
 	"satld/build/satlfile"
-	"satld/internal/platform"
-	"satld/internal/priority"
+	"satld/internal/host/platform"
+	"satld/internal/host/priority"
 )
 
 // install performs a PKG instruction: the host's pkg(8) installs packages below root, since minimal images do

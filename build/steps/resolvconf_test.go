@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"satld/internal/resolvconf"
+	"satld/internal/host/resolvconf"
 	"satld/network"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/moby/buildkit/solver/pb"
 	kitnetwork "github.com/moby/buildkit/util/network"
 
-	"satld/internal/resources"
+	"satld/internal/model/resources"
 	"satld/jail"
 	"satld/network"
 )

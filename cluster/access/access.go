@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"satld/cluster"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // State reports what this node can do in its cluster now.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/records"
+	"satld/internal/store/records"
 	"satld/network"
 	"satld/swarmspec"
 )

@@ -37,11 +37,11 @@ import (
 	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 
 	"satld/cluster/internal/volumestate"
-	"satld/internal/reason"
-	"satld/internal/revision"
-	"satld/internal/storewatch"
-	"satld/internal/taskstate"
-	"satld/internal/traits"
+	"satld/internal/model/reason"
+	"satld/internal/model/revision"
+	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
+	"satld/internal/store/storewatch"
 	"satld/orchestrator"
 	"satld/raft"
 )

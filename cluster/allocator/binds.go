@@ -11,9 +11,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/internal/volumestate"
-	"satld/internal/hostdir"
-	"satld/internal/mounttable"
-	"satld/internal/traits"
+	"satld/internal/host/hostdir"
+	"satld/internal/host/mounttable"
+	"satld/internal/model/traits"
 	"satld/swarmspec"
 	"satld/volume"
 )

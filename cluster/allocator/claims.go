@@ -16,8 +16,8 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/healthcheck"
-	"satld/internal/records"
-	"satld/internal/storepeek"
+	"satld/internal/store/records"
+	"satld/internal/store/storepeek"
 	"satld/network"
 	"satld/swarmspec"
 )

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 )
 

@@ -9,9 +9,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/internal/volumestate"
-	"satld/internal/hostdir"
-	"satld/internal/mounttable"
-	"satld/internal/records"
+	"satld/internal/host/hostdir"
+	"satld/internal/host/mounttable"
+	"satld/internal/store/records"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/internal/volumestate"
-	"satld/internal/hostdir"
+	"satld/internal/host/hostdir"
 	"satld/swarmspec"
 )
 

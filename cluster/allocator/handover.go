@@ -8,8 +8,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/records"
-	"satld/internal/traits"
+	"satld/internal/model/traits"
+	"satld/internal/store/records"
 	"satld/orchestrator"
 )
 

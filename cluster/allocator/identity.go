@@ -9,8 +9,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/software"
-	"satld/internal/traits"
+	"satld/internal/model/software"
+	"satld/internal/model/traits"
 	"satld/network"
 	"satld/swarmspec"
 )

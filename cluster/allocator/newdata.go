@@ -12,8 +12,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/internal/volumestate"
-	"satld/internal/hostdir"
-	"satld/internal/records"
+	"satld/internal/host/hostdir"
+	"satld/internal/store/records"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/internal/volumestate"
-	"satld/internal/hostdir"
-	"satld/internal/volumeapi"
+	"satld/internal/host/hostdir"
+	"satld/internal/model/volumeapi"
 	"satld/swarmspec"
 )
 

@@ -13,12 +13,12 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/internal/volumestate"
-	"satld/internal/diskspace"
-	"satld/internal/fault"
-	"satld/internal/oneoff"
-	"satld/internal/records"
-	"satld/internal/stopmark"
-	"satld/internal/storepeek"
+	"satld/internal/model/diskspace"
+	"satld/internal/model/oneoff"
+	"satld/internal/model/stopmark"
+	"satld/internal/store/records"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

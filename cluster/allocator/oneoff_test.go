@@ -10,8 +10,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/internal/volumestate"
-	"satld/internal/diskspace"
-	"satld/internal/oneoff"
+	"satld/internal/model/diskspace"
+	"satld/internal/model/oneoff"
 )
 
 func TestPlaceOneOff(t *testing.T) {

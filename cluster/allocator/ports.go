@@ -10,7 +10,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/records"
+	"satld/internal/store/records"
 )
 
 // Services that do not request a specific port get an automatic one from Docker's range.

@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"satld/internal/limits"
-	"satld/internal/loop"
-	"satld/internal/storepeek"
+	"satld/internal/store/limits"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/loop"
 	"satld/network"
 	"satld/swarmspec"
 )

@@ -5,7 +5,7 @@ package allocator
 import (
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/replica"
+	"satld/internal/model/replica"
 	"satld/swarmspec"
 )
 

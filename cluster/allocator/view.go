@@ -14,9 +14,9 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/internal/volumestate"
-	"satld/internal/replica"
-	"satld/internal/storepeek"
-	"satld/internal/traits"
+	"satld/internal/model/replica"
+	"satld/internal/model/traits"
+	"satld/internal/store/storepeek"
 	"satld/network"
 	"satld/orchestrator"
 	"satld/swarmspec"

@@ -20,8 +20,8 @@ import (
 	"pgregory.net/rapid"
 
 	"satld/cluster/internal/volumestate"
-	"satld/internal/storepeek"
-	"satld/internal/storewatch"
+	"satld/internal/store/storepeek"
+	"satld/internal/store/storewatch"
 )
 
 // wholeView is a view that omits nothing.

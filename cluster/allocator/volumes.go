@@ -15,13 +15,13 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/cluster/internal/volumestate"
-	"satld/internal/hostdir"
-	"satld/internal/liveness"
-	"satld/internal/records"
-	"satld/internal/storepeek"
-	"satld/internal/taskstate"
-	"satld/internal/traits"
-	"satld/internal/volumeapi"
+	"satld/internal/host/hostdir"
+	"satld/internal/model/liveness"
+	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
+	"satld/internal/model/volumeapi"
+	"satld/internal/store/records"
+	"satld/internal/store/storepeek"
 	"satld/orchestrator"
 )
 

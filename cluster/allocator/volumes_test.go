@@ -18,7 +18,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/internal/volumestate"
-	"satld/internal/liveness"
+	"satld/internal/model/liveness"
 	"satld/test/fieldcase"
 	"satld/test/testutil"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"satld/image"
-	"satld/internal/imageuse"
+	"satld/internal/host/imageuse"
 )
 
 // Garbage returns the images that satld may delete by itself after a review, least recently used first. Those

@@ -18,8 +18,8 @@ import (
 	"satld/cluster/objects"
 	"satld/executor"
 	"satld/image"
-	"satld/internal/events"
-	"satld/internal/imageuse"
+	"satld/internal/host/imageuse"
+	"satld/internal/model/events"
 )
 
 // Images has the images of this node.

@@ -11,8 +11,8 @@ import (
 
 	"satld/cluster"
 	"satld/image"
-	"satld/internal/fault"
-	"satld/internal/imageuse"
+	"satld/internal/host/imageuse"
+	"satld/internal/util/fault"
 )
 
 // leaderImages is the part of cluster.Node that finds out which images the cluster needs.

@@ -19,7 +19,7 @@ import (
 
 	"satld/cluster/access"
 	"satld/cluster/objects"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/network"
 	"satld/swarmspec"
 	"satld/traffic"

@@ -23,9 +23,9 @@ import (
 	"satld/cluster/access"
 	"satld/cluster/objects"
 	"satld/executor"
-	"satld/internal/fault"
-	"satld/internal/loop"
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/network"
 	"satld/swarmspec"
 )

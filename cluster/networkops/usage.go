@@ -19,7 +19,7 @@ import (
 	"satld/cluster/allocator"
 	"satld/cluster/objects"
 	"satld/executor"
-	"satld/internal/stacks"
+	"satld/internal/model/stacks"
 	"satld/network"
 	"satld/orchestrator"
 	"satld/swarmspec"

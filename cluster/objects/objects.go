@@ -19,9 +19,9 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"google.golang.org/grpc"
 
-	"satld/internal/fault"
-	"satld/internal/reason"
-	"satld/internal/storepeek"
+	"satld/internal/model/reason"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/fault"
 )
 
 // Store gives access to the replicated store, for reading and watching.

@@ -13,10 +13,10 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/healthcheck"
-	"satld/internal/fault"
-	"satld/internal/limits"
-	"satld/internal/revision"
-	"satld/internal/storepeek"
+	"satld/internal/model/revision"
+	"satld/internal/store/limits"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

@@ -15,11 +15,11 @@ import (
 	"github.com/moby/swarmkit/v2/api/naming"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/fault"
-	"satld/internal/jobrun"
-	"satld/internal/liveness"
-	"satld/internal/rolloutstate"
-	"satld/internal/storepeek"
+	"satld/internal/model/jobrun"
+	"satld/internal/model/liveness"
+	"satld/internal/model/rolloutstate"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

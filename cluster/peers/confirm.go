@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // Receipt is a node's answer to a report that its packet filter now holds.

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 	"satld/traffic"
 )
 

@@ -7,8 +7,8 @@ import (
 	"reflect"
 	"slices"
 
-	"satld/internal/condition"
-	"satld/internal/loop"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 	"satld/traffic"
 )
 

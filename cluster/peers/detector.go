@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // A watcher notices a lost machine within pingInterval + pingTimeout + knocks*knockInterval,

@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/traffic"
 )
 

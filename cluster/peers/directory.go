@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // twoNodes returns an observer of the nodes a and b, each with a task of that name. A poll takes a second.

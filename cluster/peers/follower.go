@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 	"satld/network"
 	"satld/network/wireguard"
 	"satld/traffic"

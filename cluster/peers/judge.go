@@ -6,8 +6,8 @@ import (
 	"maps"
 	"time"
 
-	"satld/internal/condition"
-	"satld/internal/datapath"
+	"satld/internal/model/condition"
+	"satld/internal/model/datapath"
 	"satld/traffic"
 )
 

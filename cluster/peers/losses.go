@@ -5,7 +5,7 @@ package peers
 import (
 	"maps"
 
-	"satld/internal/datapath"
+	"satld/internal/model/datapath"
 )
 
 // Losses says which packets do not reach other nodes, by the IDs of the node and the network. It is never modified.

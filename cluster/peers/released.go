@@ -6,8 +6,8 @@ import (
 	"context"
 	"log/slog"
 
-	"satld/internal/condition"
-	"satld/internal/loop"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 	"satld/traffic"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 	"satld/traffic"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"satld/internal/condition"
-	"satld/internal/datapath"
+	"satld/internal/model/condition"
+	"satld/internal/model/datapath"
 	"satld/traffic"
 )
 

@@ -18,11 +18,11 @@ import (
 
 	"satld/cluster/networkops"
 	"satld/cluster/objects"
-	"satld/internal/escape"
-	"satld/internal/events"
-	"satld/internal/loop"
-	"satld/internal/storewatch"
-	"satld/internal/taskstate"
+	"satld/internal/model/events"
+	"satld/internal/model/taskstate"
+	"satld/internal/store/storewatch"
+	"satld/internal/util/escape"
+	"satld/internal/util/loop"
 	"satld/orchestrator"
 )
 

@@ -15,7 +15,7 @@ import (
 	"satld/cluster"
 	"satld/cluster/access"
 	"satld/cluster/objects"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // Cluster is the cluster of this node.

@@ -14,7 +14,7 @@ import (
 
 	"satld/cluster/nodeapi"
 	"satld/image"
-	"satld/internal/volumeapi"
+	"satld/internal/model/volumeapi"
 	"satld/volume"
 )
 

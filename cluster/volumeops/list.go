@@ -21,9 +21,9 @@ import (
 
 	"satld/cluster"
 	"satld/cluster/objects"
-	"satld/internal/diskspace"
-	"satld/internal/taskstate"
-	"satld/internal/volumeapi"
+	"satld/internal/model/diskspace"
+	"satld/internal/model/taskstate"
+	"satld/internal/model/volumeapi"
 	"satld/orchestrator"
 	"satld/volume"
 )

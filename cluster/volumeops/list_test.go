@@ -5,7 +5,7 @@ package volumeops
 import (
 	"testing"
 
-	"satld/internal/volumeapi"
+	"satld/internal/model/volumeapi"
 	"satld/volume"
 )
 

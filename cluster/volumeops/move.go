@@ -17,7 +17,7 @@ import (
 
 	"satld/cluster"
 	"satld/cluster/nodeapi"
-	"satld/internal/volumeapi"
+	"satld/internal/model/volumeapi"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

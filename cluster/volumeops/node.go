@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"satld/cluster/nodeapi"
-	"satld/internal/volumeapi"
+	"satld/internal/model/volumeapi"
 )
 
 // node reaches the Handler of a node.

@@ -21,8 +21,8 @@ import (
 
 	"satld/cluster"
 	"satld/cluster/nodeapi"
-	"satld/internal/loop"
-	"satld/internal/volumeapi"
+	"satld/internal/model/volumeapi"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -13,10 +13,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/loop"
-	"satld/internal/platform"
-	"satld/internal/storepeek"
-	"satld/internal/volumeapi"
+	"satld/internal/host/platform"
+	"satld/internal/model/volumeapi"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/loop"
 	"satld/orchestrator"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/identity"
 
 	"satld/cluster"
-	"satld/internal/volumeapi"
+	"satld/internal/model/volumeapi"
 )
 
 // Rollback returns the volume of a node to a snapshot. It stops the tasks that use the volume, and

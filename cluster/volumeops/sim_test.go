@@ -22,7 +22,7 @@ import (
 
 	"satld/cluster"
 	"satld/image"
-	"satld/internal/volumeapi"
+	"satld/internal/model/volumeapi"
 	"satld/volume"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/volumeapi"
+	"satld/internal/model/volumeapi"
 	"satld/volume"
 )
 

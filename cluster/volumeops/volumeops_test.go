@@ -17,7 +17,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/volumeapi"
+	"satld/internal/model/volumeapi"
 )
 
 // operation is a move or a rollback in the simulated cluster.

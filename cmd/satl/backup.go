@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"satld/api/satl"
-	"satld/internal/textfile"
+	"satld/internal/util/textfile"
 )
 
 // newBackup returns `satl swarm backup`.

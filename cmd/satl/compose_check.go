@@ -10,7 +10,7 @@ import (
 	composetypes "github.com/docker/cli/cli/compose/types"
 
 	"satld/cmd/satl/compose"
-	"satld/internal/depends"
+	"satld/internal/model/depends"
 )
 
 // checkProject returns an error if a service has no image, or cannot complete although others wait for that.

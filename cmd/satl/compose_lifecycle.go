@@ -20,11 +20,11 @@ import (
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/lifecycle"
-	"satld/internal/crontab"
-	"satld/internal/depends"
-	"satld/internal/loop"
-	"satld/internal/progress"
-	"satld/internal/stopmark"
+	"satld/internal/model/crontab"
+	"satld/internal/model/depends"
+	"satld/internal/model/progress"
+	"satld/internal/model/stopmark"
+	"satld/internal/util/loop"
 )
 
 // labelCanaries is the service label that makes updates wait for their promotion.

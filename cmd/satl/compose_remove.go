@@ -16,8 +16,8 @@ import (
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/lifecycle"
-	"satld/internal/crontab"
-	"satld/internal/progress"
+	"satld/internal/model/crontab"
+	"satld/internal/model/progress"
 )
 
 // composeRemove is one run of `satl compose rm`.

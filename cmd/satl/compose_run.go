@@ -19,9 +19,9 @@ import (
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/projectimage"
-	"satld/internal/depends"
-	"satld/internal/oneoff"
-	"satld/internal/preset"
+	"satld/internal/model/depends"
+	"satld/internal/model/oneoff"
+	"satld/internal/model/preset"
 )
 
 // composeRun is one run of `satl compose run`.

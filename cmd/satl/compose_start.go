@@ -15,7 +15,7 @@ import (
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/lifecycle"
-	"satld/internal/depends"
+	"satld/internal/model/depends"
 )
 
 // newComposeStart returns `satl compose start`.

@@ -17,8 +17,8 @@ import (
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/projectimage"
-	"satld/internal/preset"
-	"satld/internal/taskopts"
+	"satld/internal/model/preset"
+	"satld/internal/model/taskopts"
 )
 
 // composeUp is one run of `satl compose up`.

@@ -12,8 +12,8 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/client"
 
-	"satld/internal/loop"
-	"satld/internal/progress"
+	"satld/internal/model/progress"
+	"satld/internal/util/loop"
 )
 
 // errCompleted means that all tasks of a service have completed and are not

@@ -11,7 +11,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/progress"
+	"satld/internal/model/progress"
 )
 
 func TestCompleted(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"satld/api/satl"
-	"satld/internal/depends"
+	"satld/internal/model/depends"
 )
 
 // startWait is how long `up --detach` waits for the first process of a written service. Its rollout may have a

@@ -15,7 +15,7 @@ import (
 
 	"satld/api/satl"
 	"satld/cmd/satl/internal/deploy"
-	"satld/internal/progress"
+	"satld/internal/model/progress"
 )
 
 // carryOut hands a plan to the leader, waits as long as is wanted, and reports the results. tidy runs before that report.

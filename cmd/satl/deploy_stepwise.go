@@ -13,7 +13,7 @@ import (
 	"satld/api/satl"
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
-	"satld/internal/progress"
+	"satld/internal/model/progress"
 )
 
 // With a leader before satld 0.6.0, the client carries out a deploy itself.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"satld/api/satl"
-	"satld/internal/progress"
+	"satld/internal/model/progress"
 )
 
 // show prints the states that have changed. On a terminal, each service has one line that is overwritten.

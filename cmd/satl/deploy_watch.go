@@ -15,8 +15,8 @@ import (
 
 	"satld/api/satl"
 	"satld/cmd/satl/internal/deploy"
-	"satld/internal/loop"
-	"satld/internal/progress"
+	"satld/internal/model/progress"
+	"satld/internal/util/loop"
 )
 
 // outageLimit is how long a deploy waits for a daemon that does not answer. That covers a restart or an election.

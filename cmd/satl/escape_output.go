@@ -14,7 +14,7 @@ import (
 	"github.com/docker/docker/client"
 	"github.com/spf13/cobra"
 
-	"satld/internal/escape"
+	"satld/internal/util/escape"
 )
 
 // escapeOutput makes docker's commands show control characters as text where they print for people. JSON and

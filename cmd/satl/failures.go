@@ -13,7 +13,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/progress"
+	"satld/internal/model/progress"
 )
 
 const (

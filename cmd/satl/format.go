@@ -15,7 +15,7 @@ import (
 	"github.com/docker/cli/templates"
 	"github.com/spf13/cobra"
 
-	"satld/internal/escape"
+	"satld/internal/util/escape"
 )
 
 // formatFlag adds the flag --format to a command.

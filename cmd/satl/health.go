@@ -21,7 +21,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"satld/api/satl"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // newHealth returns `satl health`.

@@ -22,7 +22,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"satld/api/satl"
-	"satld/internal/escape"
+	"satld/internal/util/escape"
 )
 
 // unsentUpdate is the error of an update that a dryCli has not sent.

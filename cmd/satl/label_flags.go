@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"satld/internal/preset"
+	"satld/internal/model/preset"
 )
 
 // labelFlag is a flag that sets one of satld's labels. The daemon reads only the labels,

@@ -14,7 +14,7 @@ import (
 
 	"satld/executor"
 	"satld/healthcheck"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 )
 
 func TestLabelFlagsOfCreate(t *testing.T) {

@@ -22,8 +22,8 @@ import (
 	dockerversion "github.com/docker/cli/cli/version"
 	"github.com/sirupsen/logrus"
 
-	"satld/internal/escape"
-	"satld/internal/release"
+	"satld/internal/util/escape"
+	"satld/internal/util/release"
 )
 
 // The build can replace version and commit (-ldflags -X main.version=...).

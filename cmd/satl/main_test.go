@@ -23,7 +23,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"satld/internal/release"
+	"satld/internal/util/release"
 )
 
 // TestMain runs satl itself if SATL_TEST_MAIN is set: the tests start this program to

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"satld/api/satl"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

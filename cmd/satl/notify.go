@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"satld/api/satl"
-	"satld/internal/textfile"
+	"satld/internal/util/textfile"
 )
 
 const notificationsPath = "/notifications"

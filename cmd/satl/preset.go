@@ -9,7 +9,7 @@ import (
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/client"
 
-	"satld/internal/preset"
+	"satld/internal/model/preset"
 )
 
 // addPreset gives a service of a file a preset, unless name is empty or the service names its own.

@@ -13,8 +13,8 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
 
-	"satld/internal/progress"
-	"satld/internal/rolloutstate"
+	"satld/internal/model/progress"
+	"satld/internal/model/rolloutstate"
 )
 
 // newPromote returns `satl service promote`. addWaitTimeout makes it wait.

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"satld/api/satl"
-	"satld/internal/portaddr"
+	"satld/internal/model/portaddr"
 )
 
 // publishValue is docker's value of --publish, but also accepts an address.

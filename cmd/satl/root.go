@@ -14,7 +14,7 @@ import (
 	cliflags "github.com/docker/cli/cli/flags"
 	"github.com/spf13/cobra"
 
-	"satld/internal/release"
+	"satld/internal/util/release"
 )
 
 // removed are docker's commands that satl does not have.

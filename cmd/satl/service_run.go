@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"satld/internal/oneoff"
+	"satld/internal/model/oneoff"
 )
 
 // runOptions are the flags of `satl service run` and `satl compose run`.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/docker/cli/cli/command"
 
-	"satld/internal/loop"
-	"satld/internal/oneoff"
+	"satld/internal/model/oneoff"
+	"satld/internal/util/loop"
 )
 
 // resizePoll is the time between two checks of the terminal's size. Windows has no SIGWINCH.

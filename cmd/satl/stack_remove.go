@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"satld/cmd/satl/internal/lifecycle"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

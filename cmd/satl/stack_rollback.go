@@ -18,8 +18,8 @@ import (
 
 	"satld/api/satl"
 	"satld/cmd/satl/internal/deploy"
-	"satld/internal/loop"
-	"satld/internal/progress"
+	"satld/internal/model/progress"
+	"satld/internal/util/loop"
 )
 
 // newStackRollback returns `rollback` for a stack or project.

@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"satld/api/satl"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // The exit statuses of `satl status`.

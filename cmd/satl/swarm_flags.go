@@ -7,7 +7,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
 
-	"satld/internal/preset"
+	"satld/internal/model/preset"
 )
 
 const (

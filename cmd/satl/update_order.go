@@ -12,7 +12,7 @@ import (
 	"github.com/docker/docker/client"
 	"github.com/spf13/cobra"
 
-	"satld/internal/preset"
+	"satld/internal/model/preset"
 )
 
 // leaveOrderUnset keeps `service create` from filling in Docker's defaults beside other flags for updates. The

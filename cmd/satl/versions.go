@@ -20,7 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"satld/api/satl"
-	"satld/internal/escape"
+	"satld/internal/util/escape"
 )
 
 // newVersions returns `satl service versions`.

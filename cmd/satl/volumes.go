@@ -24,7 +24,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"satld/api/satl"
-	"satld/internal/diskspace"
+	"satld/internal/model/diskspace"
 )
 
 // addVolumeCommands adds satl's own commands to `satl volume`.

@@ -18,7 +18,7 @@ import (
 	"github.com/docker/docker/client"
 	"github.com/docker/docker/pkg/jsonmessage"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // changed is a service that a command has created or updated.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 )
 
 // setting is the value of a flag.

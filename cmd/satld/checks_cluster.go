@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"satld/cluster"
-	"satld/internal/finding"
+	"satld/internal/host/finding"
 )
 
 // These topics also begin the warnings of `docker info`, where `satld doctor` reads them.

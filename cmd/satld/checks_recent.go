@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"satld/internal/finding"
-	"satld/internal/loop"
+	"satld/internal/host/finding"
+	"satld/internal/util/loop"
 )
 
 // checkWait is how long the start and `docker info` wait for the checks of the host.

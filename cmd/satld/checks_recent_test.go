@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"satld/internal/finding"
+	"satld/internal/host/finding"
 	"satld/test/testutil"
 )
 

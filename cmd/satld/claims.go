@@ -8,7 +8,7 @@ import (
 	"net/netip"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/network"
 )
 

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"satld/executor"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/network"
 	"satld/traffic"
 	"satld/traffic/forward"

@@ -15,9 +15,9 @@ import (
 	"satld/cluster/access"
 	"satld/cluster/imageops"
 	"satld/cmd/satld/internal/reclaim"
-	"satld/internal/diskspace/meter"
-	"satld/internal/imageuse"
-	"satld/internal/storepeek"
+	"satld/internal/host/imageuse"
+	"satld/internal/host/meter"
+	"satld/internal/store/storepeek"
 )
 
 // collectorWait is how long the collector waits for the cluster. The full disk may be why there is no leader.

@@ -21,7 +21,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
-	"satld/internal/textfile"
+	"satld/internal/util/textfile"
 )
 
 // readFile sets the fields of c that the file has keys for, and returns the keys. An unknown key is an error.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"satld/cluster/peers"
-	"satld/internal/textfile"
+	"satld/internal/util/textfile"
 )
 
 func writeConfig(t *testing.T, text string) string {

@@ -11,9 +11,9 @@ import (
 	"os"
 	"strings"
 
-	"satld/internal/escape"
-	"satld/internal/finding"
-	"satld/internal/platform"
+	"satld/internal/host/finding"
+	"satld/internal/host/platform"
+	"satld/internal/util/escape"
 	"satld/jail"
 	"satld/network"
 	"satld/traffic/nft"

@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/command"
-	"satld/internal/finding"
-	"satld/internal/sockets"
+	"satld/internal/host/command"
+	"satld/internal/host/finding"
+	"satld/internal/host/sockets"
 	"satld/test/nettest"
 )
 

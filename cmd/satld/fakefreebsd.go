@@ -5,7 +5,7 @@
 package main
 
 import (
-	"satld/internal/bsdsys"
+	"satld/internal/host/bsdsys"
 	"satld/test/fakefreebsd/toolkernel"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"satld/image"
-	"satld/internal/registries"
+	"satld/internal/host/registries"
 	"satld/jail"
 	"satld/network"
 	"satld/pf"

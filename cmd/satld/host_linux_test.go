@@ -9,7 +9,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/test/nettest"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"satld/api/apps"
-	"satld/internal/porthealth"
+	"satld/internal/host/porthealth"
 )
 
 // checkAddresses returns an error if satld cannot listen on an address of cfg. It runs

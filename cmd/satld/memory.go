@@ -10,9 +10,9 @@ import (
 	"sync"
 	"unicode"
 
-	"satld/internal/finding"
-	"satld/internal/oom"
-	"satld/internal/platform"
+	"satld/internal/host/finding"
+	"satld/internal/host/oom"
+	"satld/internal/host/platform"
 )
 
 const memoryTopic finding.Topic = "memory"

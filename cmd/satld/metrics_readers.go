@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 
-	"satld/internal/limits"
+	"satld/internal/store/limits"
 )
 
 // scrapeTimeout is how long a client that does not read counts as a reader of metrics.

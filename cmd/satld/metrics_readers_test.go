@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
-	"satld/internal/limits"
+	"satld/internal/store/limits"
 )
 
 func TestMetricsReadersAreLimited(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
-	"satld/internal/bsdsys"
-	"satld/internal/loop"
-	"satld/internal/platform"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/platform"
+	"satld/internal/util/loop"
 	"satld/network"
 )
 

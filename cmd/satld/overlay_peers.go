@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"satld/cluster/peers"
-	"satld/internal/command"
-	"satld/internal/loop"
+	"satld/internal/host/command"
+	"satld/internal/util/loop"
 	"satld/network"
 )
 

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"net/netip"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/network"
 	"satld/pf"
 	"satld/traffic"

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"satld/internal/firewall"
-	"satld/internal/platform"
+	"satld/internal/host/firewall"
+	"satld/internal/host/platform"
 	"satld/network"
 	"satld/traffic"
 	"satld/traffic/forward"

@@ -6,11 +6,11 @@ import (
 	"context"
 	"time"
 
-	"satld/internal/command"
-	"satld/internal/diskspace/meter"
-	"satld/internal/loop"
-	"satld/internal/mounttable"
-	"satld/internal/zfs"
+	"satld/internal/host/command"
+	"satld/internal/host/meter"
+	"satld/internal/host/mounttable"
+	"satld/internal/host/zfs"
+	"satld/internal/util/loop"
 )
 
 // The time between two looks at the reserve.

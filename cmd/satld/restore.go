@@ -13,9 +13,9 @@ import (
 	"golang.org/x/term"
 
 	"satld/cluster"
-	"satld/internal/limits"
-	"satld/internal/platform"
-	"satld/internal/textfile"
+	"satld/internal/host/platform"
+	"satld/internal/store/limits"
+	"satld/internal/util/textfile"
 )
 
 // restore is `satld restore FILE [flags]`. It restores a backup to the state

@@ -13,7 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/ca"
 	"github.com/spf13/pflag"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 )
 
 // satlKeys are the keys of SatL's configuration file that satld has under another name or does not

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 )
 
 // allSatLKeys are the keys of SatL's configuration file, with values that differ from satld's defaults.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/docker/docker/api/types"
 
-	"satld/internal/porthealth"
-	"satld/internal/reason"
-	"satld/internal/shutdown"
+	"satld/internal/host/porthealth"
+	"satld/internal/model/reason"
+	"satld/internal/model/shutdown"
 	"satld/pf"
 	"satld/traffic/redirect"
 )

@@ -10,7 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 )
 
 // stateFormat is raised with each change of the state directory that earlier releases cannot read.

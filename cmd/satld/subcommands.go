@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 )
 
 // subcommand is a command such as `satld validate`. run returns pflag.ErrHelp if the

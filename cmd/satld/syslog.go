@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	logsender "satld/jail/syslog"
 )
 

@@ -11,8 +11,8 @@ import (
 	"net"
 	"os"
 
-	"satld/internal/finding"
-	"satld/internal/platform"
+	"satld/internal/host/finding"
+	"satld/internal/host/platform"
 	"satld/jail"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/pkg/stringid"
 
-	"satld/internal/fault"
-	"satld/internal/loop"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/jail"
 )
 

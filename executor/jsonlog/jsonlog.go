@@ -19,8 +19,8 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 
 	"satld/executor"
-	"satld/internal/events"
-	"satld/internal/loop"
+	"satld/internal/model/events"
+	"satld/internal/util/loop"
 	"satld/jail"
 )
 

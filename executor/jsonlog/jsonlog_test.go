@@ -20,7 +20,7 @@ import (
 	dockerevents "github.com/docker/docker/api/types/events"
 
 	"satld/executor"
-	"satld/internal/events"
+	"satld/internal/model/events"
 	"satld/jail"
 )
 

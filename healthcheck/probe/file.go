@@ -18,8 +18,8 @@ import (
 	"syscall"
 	"time"
 
-	"satld/internal/loop"
-	"satld/internal/textfile"
+	"satld/internal/util/loop"
+	"satld/internal/util/textfile"
 )
 
 // Limits of a status file. Rules: docs/reference/health/probes.md, "Status files".

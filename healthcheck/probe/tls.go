@@ -12,7 +12,7 @@ import (
 	"net"
 	"time"
 
-	"satld/internal/textfile"
+	"satld/internal/util/textfile"
 )
 
 // MaxCA is the largest file of CA certificates, in bytes. A system's whole bundle fits.

@@ -18,7 +18,7 @@ import (
 	"sync"
 	"syscall"
 
-	"satld/internal/finding"
+	"satld/internal/host/finding"
 )
 
 // Group is a cgroup in one hierarchy.

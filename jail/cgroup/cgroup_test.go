@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/finding"
+	"satld/internal/host/finding"
 )
 
 func TestParse(t *testing.T) {

@@ -5,7 +5,7 @@ package cgroup
 import (
 	"path/filepath"
 
-	"satld/internal/oom"
+	"satld/internal/host/oom"
 )
 
 // limitSlack is how far the peak usage can stay below a limit that has caused a kill: the kernel kills only for

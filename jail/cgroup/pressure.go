@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"satld/internal/cpuwait"
+	"satld/internal/host/cpuwait"
 )
 
 // CPUWait samples the cgroups of a container. It needs cgroup v2, if only beside v1, and Linux 5.13 with

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // Start starts a child process, for End and Wait. Become must have been called.

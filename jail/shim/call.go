@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // ErrNoShim means that no shim runs in the state directory, so the request was not performed.

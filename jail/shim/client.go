@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/jail/syslog"
 )
 

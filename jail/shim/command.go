@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"time"
 
-	"satld/internal/loop"
-	"satld/internal/oom"
-	"satld/internal/priority"
+	"satld/internal/host/oom"
+	"satld/internal/host/priority"
+	"satld/internal/util/loop"
 	"satld/jail/internal/umask"
 	"satld/jail/reap"
 )

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // maxRequest is the longest request that the shim accepts, in bytes. A command line

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/jail/logfile"
 )
 

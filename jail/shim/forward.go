@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"satld/internal/atomicfile"
-	"satld/internal/loop"
+	"satld/internal/host/atomicfile"
+	"satld/internal/util/loop"
 	"satld/jail/logfile"
 	"satld/jail/syslog"
 )

@@ -5,7 +5,7 @@ package shim
 import (
 	"testing"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 type busyGuest struct{ Guest }

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/bsdsys"
+	"satld/internal/host/bsdsys"
 )
 
 // StartTicks returns when a process started, in microseconds since boot. Together with the pid

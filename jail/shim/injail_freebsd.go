@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/bsdsys"
+	"satld/internal/host/bsdsys"
 )
 
 // setInJail attaches this process to a jail, which it cannot leave again, and sets a numeric

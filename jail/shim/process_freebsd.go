@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/bsdsys"
-	"satld/internal/oom"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/oom"
 	"satld/jail/reap"
 )
 

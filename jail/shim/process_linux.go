@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/oom"
-	"satld/internal/platform"
+	"satld/internal/host/oom"
+	"satld/internal/host/platform"
 	"satld/jail/cgroup"
 	"satld/jail/procstat"
 	"satld/jail/reap"

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 func (h *host) dial() net.Conn {

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // attachWait is how long a new container's output is kept for a client that has announced itself

@@ -11,9 +11,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"satld/internal/atomicfile"
-	"satld/internal/oom"
-	"satld/internal/unreadable"
+	"satld/internal/host/atomicfile"
+	"satld/internal/host/oom"
+	"satld/internal/host/unreadable"
 )
 
 // Dir is the state directory that the shim and the daemon share.

@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // notify sends the container's ID to all listeners of events.

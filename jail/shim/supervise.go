@@ -13,7 +13,7 @@ import (
 	"slices"
 	"time"
 
-	"satld/internal/bsdsys"
+	"satld/internal/host/bsdsys"
 )
 
 // endLimit is the time limit of Init.End. The deletion of the container also ends the

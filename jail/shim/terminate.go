@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -5,7 +5,7 @@ package wireguard
 import (
 	"errors"
 
-	"satld/internal/bsdsys"
+	"satld/internal/host/bsdsys"
 )
 
 func newDevices(cfg Config) devices { return newToolDevices(cfg.Underlay, bsdsys.Host.Interface) }

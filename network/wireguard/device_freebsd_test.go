@@ -12,8 +12,8 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
 	"satld/network"
 	"satld/test/jailtest"
 )

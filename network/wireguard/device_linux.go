@@ -17,9 +17,9 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"satld/internal/bsdsys"
-	"satld/internal/platform"
-	"satld/internal/reason"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/platform"
+	"satld/internal/model/reason"
 	"satld/network"
 )
 

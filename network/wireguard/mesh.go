@@ -14,7 +14,7 @@ import (
 
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/network"
 )
 

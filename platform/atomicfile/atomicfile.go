@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package atomicfile keeps the import path of internal/atomicfile from release 9a80fcb.
+// Package atomicfile keeps the import path of internal/host/atomicfile from release 9a80fcb.
 //
 // Deprecated: it gets no new names.
 package atomicfile
@@ -8,7 +8,7 @@ package atomicfile
 import (
 	"io/fs"
 
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 )
 
 // SyncDir is atomicfile.SyncDir.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package command keeps the import path of internal/command from release 9a80fcb.
+// Package command keeps the import path of internal/host/command from release 9a80fcb.
 //
 // Deprecated: it gets no new names.
 package command
@@ -9,7 +9,7 @@ import (
 	"context"
 	"errors"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 )
 
 // Command is command.Command.

@@ -17,7 +17,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/api/types/volume"
 
-	"satld/internal/replica"
+	"satld/internal/model/replica"
 	"satld/test/clients/internal/report"
 	"satld/test/clients/internal/sequence"
 	"satld/test/testutil"

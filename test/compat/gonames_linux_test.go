@@ -105,7 +105,7 @@ func typeText(t types.Type) string {
 		slices.Sort(methods)
 		return "interface{" + strings.Join(methods, " ") + "}"
 	default:
-		return types.TypeString(t, nil)
+		return withoutFolders(types.TypeString(t, nil))
 	}
 }
 
@@ -126,6 +126,13 @@ func withoutAliases(line string, platforms []*platform) string {
 		}
 		return name
 	})
+}
+
+// internalFolders matches the folders above an internal package. Other modules cannot import one, so it may move.
+var internalFolders = regexp.MustCompile(`satld/internal/(\w+/)+`)
+
+func withoutFolders(line string) string {
+	return internalFolders.ReplaceAllString(line, "satld/internal/")
 }
 
 func TestGoNames(t *testing.T) {

@@ -3,7 +3,7 @@
 package fakefreebsd
 
 import (
-	"satld/internal/bsdsys"
+	"satld/internal/host/bsdsys"
 	"satld/test/fakefreebsd/toolkernel"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // firewall is the pf.conf of docs/reference/freebsd.md, except that ssh passes on all interfaces. The session

@@ -9,8 +9,8 @@ import (
 	"github.com/docker/docker/api/types/volume"
 
 	"satld/api/satl"
-	"satld/internal/oneoff"
-	"satld/internal/porthealth"
+	"satld/internal/host/porthealth"
+	"satld/internal/model/oneoff"
 )
 
 // route is what the types cannot say about a request.

@@ -20,11 +20,11 @@ import (
 	"satld/api/satl"
 	"satld/executor"
 	"satld/healthcheck"
-	"satld/internal/diskspace"
-	"satld/internal/oneoff"
-	"satld/internal/porthealth"
-	"satld/internal/program"
-	"satld/internal/revision"
+	"satld/internal/host/porthealth"
+	"satld/internal/host/program"
+	"satld/internal/model/diskspace"
+	"satld/internal/model/oneoff"
+	"satld/internal/model/revision"
 	"satld/orchestrator"
 )
 

@@ -19,7 +19,7 @@ func Build(packages ...string) (dir string, err error) { return build("", "", pa
 
 // BuildForFake is like Build, for programs that run their FreeBSD code with test/fakefreebsd.
 func BuildForFake(packages ...string) (dir string, err error) {
-	return build("fakefreebsd", "-X satld/internal/platform.OS=freebsd", packages)
+	return build("fakefreebsd", "-X satld/internal/host/platform.OS=freebsd", packages)
 }
 
 func build(tag, ldflags string, packages []string) (dir string, err error) {

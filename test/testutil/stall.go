@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 )
 
 // Gate blocks writes while it is closed.

@@ -15,7 +15,7 @@ import (
 	"github.com/miekg/dns"
 	"golang.org/x/net/netutil"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"satld/internal/resolvconf"
+	"satld/internal/host/resolvconf"
 )
 
 // searchList returns the domains in which an asker looks for the answer to a question.

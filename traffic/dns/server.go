@@ -17,8 +17,8 @@ import (
 	"github.com/miekg/dns"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"satld/internal/loop"
-	"satld/internal/resolvconf"
+	"satld/internal/host/resolvconf"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"satld/internal/resolvconf"
+	"satld/internal/host/resolvconf"
 )
 
 const (

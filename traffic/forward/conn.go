@@ -11,7 +11,7 @@ import (
 
 	"github.com/pires/go-proxyproto"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/traffic/redirect"
 )
 

@@ -34,7 +34,7 @@ import (
 	"syscall"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/traffic/redirect"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/test/testutil"
 	"satld/traffic/redirect"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/nfbatch"
+	"satld/internal/host/nfbatch"
 )
 
 // requests returns the messages that make the change. They do what nft(8) makes of script.change.

@@ -16,7 +16,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 	"satld/test/nettest"
 	"satld/test/testutil"
 	"satld/traffic/redirect"

@@ -10,10 +10,10 @@ import (
 	"os/exec"
 	"strings"
 
-	"satld/internal/command"
-	"satld/internal/finding"
-	"satld/internal/firewall"
-	"satld/internal/platform"
+	"satld/internal/host/command"
+	"satld/internal/host/finding"
+	"satld/internal/host/firewall"
+	"satld/internal/host/platform"
 	"satld/traffic/redirect"
 )
 

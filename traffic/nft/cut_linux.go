@@ -12,7 +12,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 	"satld/traffic/redirect"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/test/nettest"
 	"satld/traffic/redirect"
 )

@@ -14,7 +14,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 	"satld/test/nettest"
 	"satld/test/testutil"
 	"satld/traffic/redirect"

@@ -11,7 +11,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/nfbatch"
+	"satld/internal/host/nfbatch"
 )
 
 // kernel is a socket to nftables, for one goroutine at a time. It is opened at its first use and stays open:

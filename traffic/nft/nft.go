@@ -36,7 +36,7 @@ import (
 	"sync"
 	"time"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 	"satld/traffic/redirect"
 )
 

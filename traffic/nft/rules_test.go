@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 	"satld/test/testutil"
 	"satld/traffic/redirect"
 )

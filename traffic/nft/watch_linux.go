@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/nfbatch"
+	"satld/internal/host/nfbatch"
 )
 
 // tableHandle is NFTA_TABLE_HANDLE, a number that differs for each table that is created.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/test/nettest"
 	"satld/test/testutil"
 )

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/network"
 	"satld/traffic/dns"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/nfbatch"
+	"satld/internal/host/nfbatch"
 )
 
 const tableName = "satl-dns"

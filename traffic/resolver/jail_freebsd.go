@@ -17,8 +17,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/bsdsys"
-	"satld/internal/priority"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/priority"
 )
 
 // jailTimeout limits the process that opens the sockets.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

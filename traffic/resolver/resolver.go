@@ -23,7 +23,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/traffic"
 	"satld/traffic/dns"
 )

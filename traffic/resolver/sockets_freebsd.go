@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/bsdsys"
+	"satld/internal/host/bsdsys"
 	"satld/traffic/dns"
 )
 

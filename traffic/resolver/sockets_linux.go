@@ -17,7 +17,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/nfbatch"
+	"satld/internal/host/nfbatch"
 	"satld/traffic/dns"
 )
 

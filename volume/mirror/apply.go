@@ -18,7 +18,7 @@ import (
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/fstree"
+	"satld/internal/host/fstree"
 )
 
 // Apply reads what Send wrote, and changes the copy in dir, which nothing else uses. It does not wait for

@@ -12,7 +12,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"satld/internal/fstree"
+	"satld/internal/host/fstree"
 )
 
 // entry writes a message about a file.

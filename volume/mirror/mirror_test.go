@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
 
-	"satld/internal/atomicfile"
-	"satld/internal/fstree"
+	"satld/internal/host/atomicfile"
+	"satld/internal/host/fstree"
 
 	"satld/test/testutil"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/fstree"
+	"satld/internal/host/fstree"
 )
 
 // Tree is a directory to send.

@@ -20,7 +20,7 @@ import (
 	"satld/cluster/networkops"
 	"satld/cluster/objects"
 	"satld/executor"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/jail"
 )
 

@@ -13,11 +13,11 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/objects"
-	"satld/internal/escape"
-	"satld/internal/fault"
-	"satld/internal/replica"
-	"satld/internal/storepeek"
-	"satld/internal/traits"
+	"satld/internal/model/replica"
+	"satld/internal/model/traits"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/escape"
+	"satld/internal/util/fault"
 )
 
 // anonymousVolumeWarnings warns if a service of a stack has volumes without a name that it does not keep. Docker Compose

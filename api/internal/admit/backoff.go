@@ -8,7 +8,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 )
 

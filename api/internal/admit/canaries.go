@@ -9,8 +9,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/objects"
-	"satld/internal/fault"
-	"satld/internal/traits"
+	"satld/internal/model/traits"
+	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
 

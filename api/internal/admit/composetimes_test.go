@@ -7,8 +7,8 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/guess"
-	"satld/internal/preset"
+	"satld/internal/model/guess"
+	"satld/internal/model/preset"
 )
 
 func TestComposeKeepsDockersTimes(t *testing.T) {

@@ -18,8 +18,8 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/image"
-	"satld/internal/fault"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
+	"satld/internal/util/fault"
 	"satld/jail/cgroup"
 	"satld/jail/seccomp"
 )

@@ -9,10 +9,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/condition"
-	"satld/internal/replica"
-	"satld/internal/storepeek"
-	"satld/internal/traits"
+	"satld/internal/model/condition"
+	"satld/internal/model/replica"
+	"satld/internal/model/traits"
+	"satld/internal/store/storepeek"
 )
 
 // NewDescription returns the description of an admitted spec in one line, or "" if an earlier deploy has shown the

@@ -7,8 +7,8 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/escape"
-	"satld/internal/taskopts"
+	"satld/internal/model/taskopts"
+	"satld/internal/util/escape"
 	"satld/jail"
 )
 

@@ -18,8 +18,8 @@ import (
 
 	"satld/cluster/networkops"
 	"satld/executor"
-	"satld/internal/fault"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
+	"satld/internal/util/fault"
 	"satld/network"
 	"satld/swarmspec"
 )

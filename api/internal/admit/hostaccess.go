@@ -11,7 +11,7 @@ import (
 
 	"satld/cluster/networkops"
 	"satld/executor"
-	"satld/internal/taskopts"
+	"satld/internal/model/taskopts"
 	"satld/jail/seccomp"
 )
 

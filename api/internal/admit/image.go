@@ -10,7 +10,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"satld/image"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // Images finds an image by reference, ID or unique prefix of its ID.

@@ -14,7 +14,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/jail"
 )
 

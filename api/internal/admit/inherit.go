@@ -9,7 +9,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"satld/healthcheck"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // imageConfig returns the configuration of a service's image. known is false if images,

@@ -12,7 +12,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/image"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // healthchecks has the HEALTHCHECK of images, by their name.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/traits"
+	"satld/internal/model/traits"
 )
 
 // majorityWarnings warns of a scale-down that leaves no majority of the members. satld cannot know whether the

@@ -16,7 +16,7 @@ import (
 	"github.com/moby/swarmkit/v2/identity"
 
 	"satld/cluster/networkops"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/network"
 	"satld/swarmspec"
 )

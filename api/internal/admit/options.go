@@ -17,8 +17,8 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/executor"
-	"satld/internal/fault"
-	"satld/internal/taskopts"
+	"satld/internal/model/taskopts"
+	"satld/internal/util/fault"
 	"satld/jail"
 	"satld/jail/cgroup"
 )

@@ -9,8 +9,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/platform"
-	"satld/internal/taskopts"
+	"satld/internal/host/platform"
+	"satld/internal/model/taskopts"
 )
 
 func TestOptions(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 
 	"satld/cluster/objects"
 	"satld/executor"
-	"satld/internal/fault"
-	"satld/internal/portaddr"
+	"satld/internal/model/portaddr"
+	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
 

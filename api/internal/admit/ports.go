@@ -14,7 +14,7 @@ import (
 	"satld/cluster/objects"
 	"satld/executor"
 	"satld/healthcheck"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
 

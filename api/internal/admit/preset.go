@@ -15,8 +15,8 @@ import (
 
 	"satld/cluster/objects"
 	"satld/healthcheck"
-	"satld/internal/preset"
-	"satld/internal/storepeek"
+	"satld/internal/model/preset"
+	"satld/internal/store/storepeek"
 )
 
 func checkPreset(value string) string {

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/docker/daemon/cluster/convert"
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/preset"
+	"satld/internal/model/preset"
 )
 
 var production = map[string]string{preset.Label: preset.Production}

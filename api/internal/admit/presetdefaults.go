@@ -9,8 +9,8 @@ import (
 
 	"satld/cluster/allocator"
 	"satld/healthcheck"
-	"satld/internal/preset"
-	"satld/internal/traits"
+	"satld/internal/model/preset"
+	"satld/internal/model/traits"
 	"satld/orchestrator"
 )
 

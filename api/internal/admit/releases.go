@@ -13,7 +13,7 @@ import (
 	"satld/cluster/objects"
 	"satld/executor"
 	"satld/healthcheck"
-	"satld/internal/taskopts"
+	"satld/internal/model/taskopts"
 	"satld/swarmspec"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"satld/cluster/objects"
 	"satld/healthcheck"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"satld/internal/fault"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
+	"satld/internal/util/fault"
 	"satld/jail"
 	"satld/jail/cgroup"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/api/internal/httpx"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/jail/cgroup"
 )
 

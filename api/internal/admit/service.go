@@ -19,10 +19,10 @@ import (
 
 	"satld/cluster/networkops"
 	"satld/healthcheck"
-	"satld/internal/escape"
-	"satld/internal/fault"
-	"satld/internal/guess"
-	"satld/internal/portaddr"
+	"satld/internal/model/guess"
+	"satld/internal/model/portaddr"
+	"satld/internal/util/escape"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 )
 

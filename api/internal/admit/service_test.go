@@ -12,7 +12,7 @@ import (
 
 	"satld/api/internal/httpx"
 	"satld/healthcheck"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 )
 
 func specOf(t *testing.T, text string) *swarm.ServiceSpec {

@@ -13,7 +13,7 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

@@ -15,9 +15,9 @@ import (
 	"satld/cluster/allocator"
 	"satld/cluster/swarmops"
 	"satld/healthcheck"
-	"satld/internal/fault"
-	"satld/internal/limits"
-	"satld/internal/preset"
+	"satld/internal/model/preset"
+	"satld/internal/store/limits"
+	"satld/internal/util/fault"
 )
 
 // Defaults that the Docker CLI sends. They mean that the user has chosen nothing.

@@ -16,8 +16,8 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/executor"
-	"satld/internal/fault"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
+	"satld/internal/util/fault"
 	"satld/jail/seccomp"
 	"satld/volume"
 )

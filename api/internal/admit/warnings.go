@@ -12,8 +12,8 @@ import (
 	"github.com/moby/swarmkit/v2/api/defaults"
 
 	"satld/healthcheck"
-	"satld/internal/preset"
-	"satld/internal/traits"
+	"satld/internal/model/preset"
+	"satld/internal/model/traits"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

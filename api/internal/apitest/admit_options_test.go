@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 )
 
 // TestOptionsOfContainersAndServices gives both the same value. Either both accept it, and the

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 )
 
 // Wrong options are refused when the container is created, and not at its start.

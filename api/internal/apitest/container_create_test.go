@@ -20,7 +20,7 @@ import (
 
 	"satld/executor"
 	"satld/image"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/network"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/docker/docker/pkg/stdcopy"
 
 	"satld/executor"
-	"satld/internal/events"
+	"satld/internal/model/events"
 	"satld/jail"
 )
 

@@ -21,7 +21,7 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/image"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/network"
 	"satld/traffic/redirect"
 )

@@ -15,7 +15,7 @@ import (
 
 	"satld/cluster/storeevents"
 	"satld/executor"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // Docker's commands print these fields as they are.

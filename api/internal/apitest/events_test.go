@@ -21,7 +21,7 @@ import (
 	"satld/api/internal/system"
 	"satld/cluster/networkops"
 	"satld/cluster/storeevents"
-	satlevents "satld/internal/events"
+	satlevents "satld/internal/model/events"
 	"satld/orchestrator"
 )
 

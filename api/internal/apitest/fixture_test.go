@@ -15,7 +15,7 @@ import (
 
 	engine "satld/api"
 	"satld/cluster/networkops"
-	"satld/internal/events"
+	"satld/internal/model/events"
 	"satld/volume"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/networkops"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 )
 
 // mayLack names fields of the recorded responses (Docker 20.10) that satld omits.

@@ -15,7 +15,7 @@ import (
 
 	"satld/cluster"
 	"satld/image"
-	"satld/internal/imageuse"
+	"satld/internal/host/imageuse"
 )
 
 func (c *fakeCluster) AskImageNeeds(_ context.Context, names []string) (imageuse.Needs, error) {

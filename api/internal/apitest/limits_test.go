@@ -11,7 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/controlapi"
 
 	"satld/api/internal/httpx"
-	"satld/internal/limits"
+	"satld/internal/store/limits"
 	"satld/test/testutil"
 )
 

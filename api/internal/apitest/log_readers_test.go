@@ -13,7 +13,7 @@ import (
 	"satld/api/internal/httpx"
 	"satld/api/internal/logs"
 	"satld/cluster/access"
-	"satld/internal/limits"
+	"satld/internal/store/limits"
 )
 
 func TestLogReadersAreLimited(t *testing.T) {

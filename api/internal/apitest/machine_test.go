@@ -9,8 +9,8 @@ import (
 	"time"
 
 	engine "satld/api"
-	"satld/internal/porthealth"
-	"satld/internal/shutdown"
+	"satld/internal/host/porthealth"
+	"satld/internal/model/shutdown"
 )
 
 // Other paths answer every OPTIONS request with 200, which a load balancer would take for health.

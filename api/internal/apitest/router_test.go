@@ -19,7 +19,7 @@ import (
 
 	engine "satld/api"
 	"satld/api/internal/httpx"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 func TestPingAndHeaders(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"satld/cluster/peers"
 	"satld/executor"
 	"satld/healthcheck"
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 	"satld/swarmspec"
 )
 

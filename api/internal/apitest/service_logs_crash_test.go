@@ -12,7 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/executor"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/jail"
 )
 

@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/executor"
-	satlevents "satld/internal/events"
+	satlevents "satld/internal/model/events"
 	"satld/jail"
 )
 

@@ -21,7 +21,7 @@ import (
 	engine "satld/api"
 	"satld/api/satl"
 	"satld/healthcheck"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/condition"
-	"satld/internal/liveness"
+	"satld/internal/model/condition"
+	"satld/internal/model/liveness"
 )
 
 // A task has the same state in the list, with a filter and in inspect, and `service ls` counts those that serve.

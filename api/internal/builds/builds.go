@@ -31,8 +31,8 @@ import (
 	"satld/build"
 	"satld/cluster/networkops"
 	"satld/image"
-	"satld/internal/credentials"
-	"satld/internal/fault"
+	"satld/internal/model/credentials"
+	"satld/internal/util/fault"
 	"satld/network"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"satld/api/internal/httpx"
 	"satld/build"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // The BuildKit client in docker 18.09 to 20.10 sends a context that is an archive in a request of its own. The build

@@ -20,9 +20,9 @@ import (
 
 	"satld/api/internal/httpx"
 	"satld/executor"
-	"satld/internal/events"
-	"satld/internal/fault"
-	"satld/internal/loop"
+	"satld/internal/model/events"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/jail"
 )
 

@@ -23,9 +23,9 @@ import (
 	"satld/executor"
 	"satld/executor/execs"
 	"satld/image"
-	"satld/internal/events"
-	"satld/internal/fault"
-	"satld/internal/loop"
+	"satld/internal/model/events"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/jail"
 )
 

@@ -22,9 +22,9 @@ import (
 	"satld/api/internal/httpx"
 	"satld/executor"
 	"satld/executor/execs"
-	"satld/internal/escape"
-	"satld/internal/events"
-	"satld/internal/fault"
+	"satld/internal/model/events"
+	"satld/internal/util/escape"
+	"satld/internal/util/fault"
 	"satld/jail"
 )
 

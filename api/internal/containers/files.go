@@ -15,7 +15,7 @@ import (
 	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
 	"satld/executor"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // archivePath returns the path that a client asks for.

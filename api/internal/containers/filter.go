@@ -16,7 +16,7 @@ import (
 
 	"satld/api/internal/httpx"
 	"satld/executor"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // containerQuery selects containers for a list. Everything that needs a lookup is

@@ -20,9 +20,9 @@ import (
 	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
 	"satld/executor"
-	"satld/internal/escape"
-	"satld/internal/events"
-	"satld/internal/fault"
+	"satld/internal/model/events"
+	"satld/internal/util/escape"
+	"satld/internal/util/fault"
 )
 
 // create creates a container for `docker run`.

@@ -23,7 +23,7 @@ import (
 	"satld/cluster/networkops"
 	"satld/executor"
 	"satld/healthcheck"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/jail"
 	"satld/network"
 )

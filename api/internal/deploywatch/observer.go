@@ -14,12 +14,12 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
-	"satld/internal/depends"
-	"satld/internal/deploys"
-	"satld/internal/progress"
-	"satld/internal/revision"
-	"satld/internal/stacks"
-	"satld/internal/storepeek"
+	"satld/internal/model/depends"
+	"satld/internal/model/deploys"
+	"satld/internal/model/progress"
+	"satld/internal/model/revision"
+	"satld/internal/model/stacks"
+	"satld/internal/store/storepeek"
 	"satld/orchestrator"
 )
 

@@ -16,9 +16,9 @@ import (
 
 	"satld/api/internal/managing"
 	"satld/api/satl"
-	"satld/internal/deploys"
-	"satld/internal/loop"
-	"satld/internal/storewatch"
+	"satld/internal/model/deploys"
+	"satld/internal/store/storewatch"
+	"satld/internal/util/loop"
 )
 
 // The pause between two looks at a deploy grows with the time for which it has not moved.

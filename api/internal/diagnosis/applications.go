@@ -12,8 +12,8 @@ import (
 
 	"satld/api/satl"
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/fault"
+	"satld/internal/model/condition"
+	"satld/internal/util/fault"
 )
 
 // unhealthyApp returns the problem of a task whose status file makes its application unhealthy.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 )
 
 func TestNoteOfAvoidedNodes(t *testing.T) {

@@ -14,10 +14,10 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/internal/condition"
-	"satld/internal/diskspace"
-	"satld/internal/platform"
-	"satld/internal/program"
+	"satld/internal/host/platform"
+	"satld/internal/host/program"
+	"satld/internal/model/condition"
+	"satld/internal/model/diskspace"
 )
 
 func failedIn(phase probe.Phase, result string) healthcheck.Evidence {

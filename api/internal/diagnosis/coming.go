@@ -10,9 +10,9 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/condition"
-	"satld/internal/storepeek"
-	"satld/internal/taskstate"
+	"satld/internal/model/condition"
+	"satld/internal/model/taskstate"
+	"satld/internal/store/storepeek"
 )
 
 // awaited returns the services and jobs without which a task cannot start, by the names in its labels.

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"satld/healthcheck"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // These choose which line of a log is shown. No cause or advice depends on them.

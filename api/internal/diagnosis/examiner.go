@@ -25,9 +25,9 @@ import (
 	"satld/cluster/peers"
 	"satld/executor"
 	"satld/healthcheck"
-	"satld/internal/diskspace"
-	"satld/internal/fault"
-	"satld/internal/storepeek"
+	"satld/internal/model/diskspace"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/fault"
 )
 
 // EvidencePath is where a node answers a list of task IDs with their evidence, by ID.

@@ -15,9 +15,9 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/internal/condition"
-	"satld/internal/fault"
-	"satld/internal/program"
+	"satld/internal/host/program"
+	"satld/internal/model/condition"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 )
 

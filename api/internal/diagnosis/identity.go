@@ -11,8 +11,8 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/fault"
-	"satld/internal/nodeid"
+	"satld/internal/model/nodeid"
+	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"satld/api/satl"
 	"satld/healthcheck"
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 )
 
 const waivedNote = "no probe: the HEALTHCHECK of its image has never passed in this service, so tasks run without it"

@@ -14,8 +14,8 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/fault"
-	"satld/internal/reason"
+	"satld/internal/model/reason"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 )
 

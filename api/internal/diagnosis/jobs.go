@@ -11,11 +11,11 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/fault"
-	"satld/internal/loop"
-	"satld/internal/rolloutstate"
-	"satld/internal/storepeek"
-	"satld/internal/taskstate"
+	"satld/internal/model/rolloutstate"
+	"satld/internal/model/taskstate"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

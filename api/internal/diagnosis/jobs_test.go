@@ -10,9 +10,9 @@ import (
 
 	"satld/api/satl"
 	"satld/healthcheck"
-	"satld/internal/jobrun"
-	"satld/internal/reason"
-	"satld/internal/taskstate"
+	"satld/internal/model/jobrun"
+	"satld/internal/model/reason"
+	"satld/internal/model/taskstate"
 	"satld/orchestrator"
 )
 

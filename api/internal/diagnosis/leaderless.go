@@ -10,7 +10,7 @@ import (
 
 	"satld/cluster/peers"
 	"satld/executor"
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 )
 
 // refresh replaces the statuses in the store, which no longer change without a leader, by what this node

@@ -19,11 +19,11 @@ import (
 	"satld/cluster/objects"
 	"satld/executor"
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/fault"
-	"satld/internal/replica"
-	"satld/internal/stacks"
-	"satld/internal/traits"
+	"satld/internal/model/condition"
+	"satld/internal/model/replica"
+	"satld/internal/model/stacks"
+	"satld/internal/model/traits"
+	"satld/internal/util/fault"
 )
 
 // member is a Cluster that knows when it last heard from a leader: see cluster.Node.Heard.

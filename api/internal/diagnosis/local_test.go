@@ -11,7 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/executor"
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 )
 
 func TestOwnTasksWithoutAStore(t *testing.T) {

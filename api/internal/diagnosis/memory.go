@@ -10,8 +10,8 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/condition"
-	"satld/internal/oom"
+	"satld/internal/host/oom"
+	"satld/internal/model/condition"
 	"satld/swarmspec"
 )
 

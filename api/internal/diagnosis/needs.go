@@ -8,7 +8,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

@@ -12,11 +12,11 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/diskspace"
-	"satld/internal/fault"
-	"satld/internal/platform"
-	"satld/internal/reason"
-	"satld/internal/volumeapi"
+	"satld/internal/host/platform"
+	"satld/internal/model/diskspace"
+	"satld/internal/model/reason"
+	"satld/internal/model/volumeapi"
+	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
 

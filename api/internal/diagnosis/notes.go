@@ -12,9 +12,9 @@ import (
 
 	"satld/api/satl"
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/fault"
-	"satld/internal/taskopts"
+	"satld/internal/model/condition"
+	"satld/internal/model/taskopts"
+	"satld/internal/util/fault"
 )
 
 const (

@@ -10,11 +10,11 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
-	"satld/internal/condition"
-	"satld/internal/fault"
-	"satld/internal/loop"
-	"satld/internal/restart"
-	"satld/internal/taskstate"
+	"satld/internal/model/condition"
+	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/orchestrator"
 )
 

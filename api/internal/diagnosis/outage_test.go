@@ -12,7 +12,7 @@ import (
 
 	"satld/api/internal/served"
 	"satld/api/satl"
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 	"satld/orchestrator"
 )
 

@@ -10,7 +10,7 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/internal/reason"
+	"satld/internal/model/reason"
 	"satld/orchestrator"
 )
 

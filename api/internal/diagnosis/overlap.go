@@ -8,7 +8,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
-	"satld/internal/traits"
+	"satld/internal/model/traits"
 )
 
 // adviseOnOverlap adds stop-first to the advice for a new task that has failed while its predecessor ran.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/reason"
+	"satld/internal/model/reason"
 )
 
 func TestFailureBesideOldTaskNamesStopFirst(t *testing.T) {

@@ -9,10 +9,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
-	"satld/internal/condition"
-	"satld/internal/fault"
-	"satld/internal/preset"
-	"satld/internal/traits"
+	"satld/internal/model/condition"
+	"satld/internal/model/preset"
+	"satld/internal/model/traits"
+	"satld/internal/util/fault"
 )
 
 // overloaded returns the problem of a task that passes its probe only late.

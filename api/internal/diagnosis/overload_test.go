@@ -10,8 +10,8 @@ import (
 
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/internal/condition"
-	"satld/internal/preset"
+	"satld/internal/model/condition"
+	"satld/internal/model/preset"
 )
 
 func TestAdviceForSlowProbes(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/objects"
-	"satld/internal/datapath"
-	"satld/internal/fault"
+	"satld/internal/model/datapath"
+	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
 

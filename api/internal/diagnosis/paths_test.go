@@ -8,7 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/datapath"
+	"satld/internal/model/datapath"
 )
 
 // Reports of and about nodes that are down or removed are out of date.

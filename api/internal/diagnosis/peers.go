@@ -13,7 +13,7 @@ import (
 
 	"satld/api/satl"
 	"satld/healthcheck"
-	"satld/internal/software"
+	"satld/internal/model/software"
 	"satld/swarmspec"
 )
 

@@ -15,9 +15,9 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/fault"
-	"satld/internal/reason"
-	"satld/internal/taskstate"
+	"satld/internal/model/reason"
+	"satld/internal/model/taskstate"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

@@ -12,10 +12,10 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/condition"
-	"satld/internal/fault"
-	"satld/internal/loop"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
+	"satld/internal/model/condition"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

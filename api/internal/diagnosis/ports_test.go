@@ -9,8 +9,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/condition"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
+	"satld/internal/model/condition"
 	"satld/orchestrator"
 )
 

@@ -15,9 +15,9 @@ import (
 
 	"satld/api/satl"
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/fault"
-	"satld/internal/storepeek"
+	"satld/internal/model/condition"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
 

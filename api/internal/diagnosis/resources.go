@@ -13,10 +13,10 @@ import (
 
 	"satld/api/satl"
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/diskspace"
-	"satld/internal/fault"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
+	"satld/internal/model/condition"
+	"satld/internal/model/diskspace"
+	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
 

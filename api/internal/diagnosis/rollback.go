@@ -12,9 +12,9 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
-	"satld/internal/revision"
-	"satld/internal/rolloutstate"
-	"satld/internal/traits"
+	"satld/internal/model/revision"
+	"satld/internal/model/rolloutstate"
+	"satld/internal/model/traits"
 	"satld/orchestrator"
 )
 

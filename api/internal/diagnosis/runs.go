@@ -10,9 +10,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
-	"satld/internal/depends"
-	"satld/internal/fault"
-	"satld/internal/jobrun"
+	"satld/internal/model/depends"
+	"satld/internal/model/jobrun"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 )
 

@@ -11,11 +11,11 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/objects"
-	"satld/internal/condition"
-	"satld/internal/jobrun"
-	"satld/internal/liveness"
-	"satld/internal/loop"
-	"satld/internal/taskstate"
+	"satld/internal/model/condition"
+	"satld/internal/model/jobrun"
+	"satld/internal/model/liveness"
+	"satld/internal/model/taskstate"
+	"satld/internal/util/loop"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

@@ -12,8 +12,8 @@ import (
 	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/internal/condition"
-	"satld/internal/reason"
+	"satld/internal/model/condition"
+	"satld/internal/model/reason"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

@@ -14,9 +14,9 @@ import (
 	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/internal/condition"
-	"satld/internal/reason"
-	"satld/internal/taskstate"
+	"satld/internal/model/condition"
+	"satld/internal/model/reason"
+	"satld/internal/model/taskstate"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 )
 
 // Facts do not change while the daemon runs.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 const (

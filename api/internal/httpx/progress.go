@@ -10,7 +10,7 @@ import (
 
 	"github.com/docker/docker/pkg/jsonmessage"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 const (

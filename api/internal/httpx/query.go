@@ -14,8 +14,8 @@ import (
 	timetypes "github.com/docker/docker/api/types/time"
 
 	"satld/image"
-	"satld/internal/credentials"
-	"satld/internal/fault"
+	"satld/internal/model/credentials"
+	"satld/internal/util/fault"
 )
 
 // QueryBool parses a flag as Docker does: absent, empty, 0, no, false and none are

@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/image"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 func TestStatusOf(t *testing.T) {

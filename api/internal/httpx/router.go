@@ -22,7 +22,7 @@ import (
 	"github.com/docker/docker/api/types/versions"
 	"github.com/gorilla/mux"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // ControlTimeout bounds one request to the cluster. Docker uses 20 s too.

@@ -22,8 +22,8 @@ import (
 	"github.com/moby/term"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/fault"
-	"satld/internal/loop"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -23,8 +23,8 @@ import (
 	"satld/cluster/imageops"
 	"satld/executor"
 	"satld/image"
-	"satld/internal/events"
-	"satld/internal/fault"
+	"satld/internal/model/events"
+	"satld/internal/util/fault"
 )
 
 // Backend manages the images of this node.

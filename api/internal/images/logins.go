@@ -13,8 +13,8 @@ import (
 	"satld/cluster/access"
 	"satld/cluster/objects"
 	"satld/image"
-	"satld/internal/credentials"
-	"satld/internal/storepeek"
+	"satld/internal/model/credentials"
+	"satld/internal/store/storepeek"
 )
 
 // Logins finds the registry credentials that are stored with services.

@@ -22,8 +22,8 @@ import (
 	"satld/api/internal/httpx"
 	"satld/cluster/imageops"
 	"satld/image"
-	"satld/internal/fault"
-	"satld/internal/loop"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 )
 
 // imageQuery selects images for a list.

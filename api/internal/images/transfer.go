@@ -20,8 +20,8 @@ import (
 	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
 	"satld/image"
-	"satld/internal/fault"
-	"satld/internal/reason"
+	"satld/internal/model/reason"
+	"satld/internal/util/fault"
 )
 
 // create pulls an image (fromImage) or imports one (fromSrc).

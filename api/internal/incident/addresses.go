@@ -11,8 +11,8 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/records"
-	"satld/internal/storepeek"
+	"satld/internal/store/records"
+	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 )
 

@@ -11,10 +11,10 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
-	"satld/internal/condition"
-	"satld/internal/jobrun"
-	"satld/internal/loop"
-	"satld/internal/storepeek"
+	"satld/internal/model/condition"
+	"satld/internal/model/jobrun"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/loop"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

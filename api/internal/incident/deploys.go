@@ -13,7 +13,7 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/revision"
+	"satld/internal/model/revision"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"satld/api/satl"
-	"satld/internal/escape"
-	"satld/internal/loop"
-	"satld/internal/revision"
+	"satld/internal/model/revision"
+	"satld/internal/util/escape"
+	"satld/internal/util/loop"
 )
 
 // The limits of an entry.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"satld/api/satl"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

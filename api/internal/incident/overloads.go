@@ -9,7 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 )
 
 // An overload and a freeze both begin with probes that time out, so at first either continues the incident of an

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"satld/api/satl"
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 )
 
 var (

@@ -11,9 +11,9 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/condition"
-	"satld/internal/loop"
-	"satld/internal/storepeek"
+	"satld/internal/model/condition"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/loop"
 	"satld/orchestrator"
 )
 

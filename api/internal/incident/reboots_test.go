@@ -10,7 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 )
 
 var unplaced = &satl.Problem{Kind: satl.Placement, Cause: "no suitable node"}

@@ -13,8 +13,8 @@ import (
 
 	"satld/api/internal/served"
 	"satld/api/satl"
-	"satld/internal/loop"
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/loop"
 )
 
 // Recorder makes the passes of one leader.

@@ -18,10 +18,10 @@ import (
 	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 
 	"satld/api/satl"
-	"satld/internal/condition"
-	"satld/internal/records"
-	"satld/internal/revision"
-	"satld/internal/storepeek"
+	"satld/internal/model/condition"
+	"satld/internal/model/revision"
+	"satld/internal/store/records"
+	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/rolloutstate"
+	"satld/internal/model/rolloutstate"
 )
 
 // rollbackLingers is how long a completed rollback stays a finding. It may begin and end between two passes.

@@ -22,10 +22,10 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/fault"
-	"satld/internal/records"
-	"satld/internal/stacks"
-	"satld/internal/storepeek"
+	"satld/internal/model/stacks"
+	"satld/internal/store/records"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
 

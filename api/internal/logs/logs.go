@@ -27,9 +27,9 @@ import (
 	"satld/api/internal/httpx"
 	"satld/cluster/objects"
 	"satld/executor"
-	"satld/internal/events"
-	"satld/internal/fault"
-	"satld/internal/limits"
+	"satld/internal/model/events"
+	"satld/internal/store/limits"
+	"satld/internal/util/fault"
 	"satld/jail"
 )
 

@@ -18,7 +18,7 @@ import (
 
 	"satld/cluster/objects"
 	"satld/executor"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/jail"
 )
 

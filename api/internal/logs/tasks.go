@@ -20,8 +20,8 @@ import (
 	"satld/api/internal/httpx"
 	"satld/cluster/objects"
 	"satld/executor"
-	"satld/internal/fault"
-	"satld/internal/loop"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/jail"
 	"satld/jail/logfile"
 )

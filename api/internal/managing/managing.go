@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"satld/cluster/access"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // rolePeriod is how often a node checks whether it has become a manager.

@@ -22,8 +22,8 @@ import (
 	"satld/cluster/nodeapi"
 	"satld/cluster/objects"
 	"satld/executor"
-	"satld/internal/loop"
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
 

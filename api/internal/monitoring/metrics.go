@@ -11,7 +11,7 @@ import (
 	"satld/api/satl"
 	"satld/cluster/access"
 	"satld/executor"
-	"satld/internal/diskspace"
+	"satld/internal/model/diskspace"
 )
 
 func describe(name, help string, labels ...string) *prometheus.Desc {

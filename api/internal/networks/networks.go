@@ -17,7 +17,7 @@ import (
 	"satld/api/internal/httpx"
 	"satld/cluster/networkops"
 	"satld/executor"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // Containers connects existing containers to networks.

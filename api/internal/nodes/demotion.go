@@ -8,7 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

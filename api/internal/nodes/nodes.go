@@ -19,8 +19,8 @@ import (
 	"satld/cluster"
 	"satld/cluster/objects"
 	"satld/cluster/volumeops"
-	"satld/internal/escape"
-	"satld/internal/fault"
+	"satld/internal/util/escape"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 )
 

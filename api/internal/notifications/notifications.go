@@ -11,7 +11,7 @@ import (
 	"satld/api/internal/httpx"
 	"satld/api/internal/notify"
 	"satld/api/satl"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // Handler serves /satl/v1/incidents and /satl/v1/notifications.

@@ -14,7 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
 )
 
 // expectIncidents compares the incidents other than deploys.

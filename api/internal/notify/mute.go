@@ -12,9 +12,9 @@ import (
 
 	"satld/api/internal/incident"
 	"satld/api/satl"
-	"satld/internal/fault"
-	"satld/internal/stacks"
-	"satld/internal/storepeek"
+	"satld/internal/model/stacks"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/fault"
 )
 
 // longestMute keeps a typing error from silencing a cluster for months.

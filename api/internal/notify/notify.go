@@ -27,9 +27,9 @@ import (
 	"satld/api/satl"
 	"satld/cluster/access"
 	"satld/cluster/nodeapi"
-	"satld/internal/fault"
-	"satld/internal/loop"
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 )
 
 // The paths at which a manager serves State, ApplyHere and TestHere to other managers.

@@ -28,7 +28,7 @@ import (
 
 	"satld/api/internal/diagnosis"
 	"satld/api/satl"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/test/testutil"
 )
 

@@ -16,8 +16,8 @@ import (
 	"satld/api/satl"
 	"satld/cluster"
 	"satld/cluster/peers"
-	"satld/internal/storepeek"
-	"satld/internal/taskstate"
+	"satld/internal/model/taskstate"
+	"satld/internal/store/storepeek"
 )
 
 func (r *rig) FailureReports(string) ([]cluster.FailureReport, error) { return nil, nil }

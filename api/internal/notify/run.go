@@ -13,8 +13,8 @@ import (
 
 	"satld/api/internal/managing"
 	"satld/api/satl"
-	"satld/internal/loop"
-	"satld/internal/storewatch"
+	"satld/internal/store/storewatch"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -18,8 +18,8 @@ import (
 
 	"satld/api/internal/incident"
 	"satld/api/satl"
-	"satld/internal/atomicfile"
-	"satld/internal/loop"
+	"satld/internal/host/atomicfile"
+	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
 

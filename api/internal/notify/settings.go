@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"satld/api/satl"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // The default and the range of Webhook.After and Heartbeat.Interval. A minute outlasts the replacement of a task.

@@ -8,7 +8,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/records"
+	"satld/internal/store/records"
 )
 
 // The settings and the leader's ledger are resources in the store. Only managers have them, backups

@@ -12,8 +12,8 @@ import (
 
 	"satld/api/internal/httpx"
 	"satld/cluster/nodeapi"
-	"satld/internal/fault"
-	"satld/internal/oneoff"
+	"satld/internal/model/oneoff"
+	"satld/internal/util/fault"
 )
 
 // nodePath is where a node takes a oneoff.Order. It upgrades the connection once the container exists.

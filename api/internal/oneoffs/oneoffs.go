@@ -22,8 +22,8 @@ import (
 	"satld/cluster/allocator"
 	"satld/cluster/nodeapi"
 	"satld/cluster/objects"
-	"satld/internal/fault"
-	"satld/internal/oneoff"
+	"satld/internal/model/oneoff"
+	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
 

@@ -15,7 +15,7 @@ import (
 	"satld/cluster/nodeapi"
 	"satld/cluster/objects"
 	"satld/executor"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
 

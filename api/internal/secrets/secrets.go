@@ -16,7 +16,7 @@ import (
 	"satld/api/internal/httpx"
 	"satld/cluster/access"
 	"satld/cluster/objects"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // Handler serves secrets and configs.

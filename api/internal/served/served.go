@@ -14,9 +14,9 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
-	"satld/internal/loop"
-	"satld/internal/records"
-	"satld/internal/storepeek"
+	"satld/internal/store/records"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/loop"
 )
 
 // Each record is a resource in the store. Earlier releases ignore them.

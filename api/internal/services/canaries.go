@@ -9,7 +9,7 @@ import (
 	"satld/api/internal/httpx"
 	"satld/cluster"
 	"satld/cluster/objects"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // promoter is a Cluster that can promote canaries.

@@ -16,8 +16,8 @@ import (
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/cluster"
-	"satld/internal/deploys"
-	"satld/internal/fault"
+	"satld/internal/model/deploys"
+	"satld/internal/util/fault"
 )
 
 // deployRunner is a Cluster whose leader carries out deploys.

@@ -15,7 +15,7 @@ import (
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

@@ -20,9 +20,9 @@ import (
 	"satld/cluster/peers"
 	"satld/executor"
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/fault"
-	"satld/internal/liveness"
+	"satld/internal/model/condition"
+	"satld/internal/model/liveness"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"satld/executor"
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 )
 
 func TestOperatorsOrderComesBeforeHealth(t *testing.T) {

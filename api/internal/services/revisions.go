@@ -15,8 +15,8 @@ import (
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/fault"
-	"satld/internal/revision"
+	"satld/internal/model/revision"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

@@ -28,8 +28,8 @@ import (
 	"satld/cluster/peers"
 	"satld/executor"
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/fault"
+	"satld/internal/model/condition"
+	"satld/internal/util/fault"
 )
 
 // Cluster has the services and their tasks.

@@ -22,9 +22,9 @@ import (
 	"satld/api/satl"
 	"satld/cluster"
 	"satld/cluster/objects"
-	"satld/internal/fault"
-	"satld/internal/limits"
-	"satld/internal/stacks"
+	"satld/internal/model/stacks"
+	"satld/internal/store/limits"
+	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
 

@@ -14,9 +14,9 @@ import (
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/fault"
-	"satld/internal/revision"
-	"satld/internal/stacks"
+	"satld/internal/model/revision"
+	"satld/internal/model/stacks"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"satld/api/internal/httpx"
 	"satld/api/satl"
-	"satld/internal/deploys"
-	"satld/internal/stacks"
+	"satld/internal/model/deploys"
+	"satld/internal/model/stacks"
 )
 
 func (h *Handler) rollBackStack(w http.ResponseWriter, r *http.Request) error {

@@ -15,8 +15,8 @@ import (
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/fault"
-	"satld/internal/stacks"
+	"satld/internal/model/stacks"
+	"satld/internal/util/fault"
 )
 
 // status returns the diagnoses of the services and stacks that the request names, or of all.

@@ -18,8 +18,8 @@ import (
 
 	"satld/api/internal/httpx"
 	"satld/cluster/objects"
-	"satld/internal/condition"
-	"satld/internal/fault"
+	"satld/internal/model/condition"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

@@ -9,9 +9,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/condition"
-	"satld/internal/liveness"
-	"satld/internal/storepeek"
+	"satld/internal/model/condition"
+	"satld/internal/model/liveness"
+	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/docker/docker/api/types/filters"
 
 	"satld/api/internal/httpx"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // eventFilterNames lists Docker's filters for events. Some match nothing here,

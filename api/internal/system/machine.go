@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"satld/api/internal/httpx"
-	"satld/internal/fault"
-	"satld/internal/porthealth"
-	"satld/internal/shutdown"
+	"satld/internal/host/porthealth"
+	"satld/internal/model/shutdown"
+	"satld/internal/util/fault"
 )
 
 // Machine serves what concerns this node's machine: the health of its ports, and its shutdown. Neither needs the cluster.

@@ -14,8 +14,8 @@ import (
 	"satld/api/satl"
 	"satld/cluster/nodeapi"
 	"satld/healthcheck"
-	"satld/internal/fault"
-	"satld/internal/loop"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -24,7 +24,7 @@ import (
 	"satld/cluster/nodeapi"
 	"satld/cluster/objects"
 	"satld/healthcheck"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"satld/api/internal/httpx"
 	"satld/api/satl"
-	"satld/internal/fault"
-	"satld/internal/limits"
+	"satld/internal/store/limits"
+	"satld/internal/util/fault"
 	"satld/volume"
 )
 

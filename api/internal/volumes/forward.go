@@ -19,7 +19,7 @@ import (
 	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/cluster/volumeops"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // onLeader refuses requests that would have to be forwarded again.

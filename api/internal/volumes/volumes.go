@@ -23,9 +23,9 @@ import (
 
 	"satld/api/internal/httpx"
 	"satld/cluster/volumeops"
-	"satld/internal/events"
-	"satld/internal/fault"
-	"satld/internal/limits"
+	"satld/internal/model/events"
+	"satld/internal/store/limits"
+	"satld/internal/util/fault"
 	"satld/volume"
 )
 

@@ -14,7 +14,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // span is the length of one CPU profile. satld must be told it in advance, so longer work gets several, which

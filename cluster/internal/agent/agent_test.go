@@ -18,8 +18,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"google.golang.org/grpc"
 
-	"satld/internal/condition"
-	"satld/internal/loop"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 )
 
 // node is an executor whose tasks all share one controller, which runs until it is stopped.

@@ -8,8 +8,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"golang.org/x/sync/errgroup"
 
-	"satld/internal/condition"
-	"satld/internal/loop"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 )
 
 // maxBatch is how many statuses one call carries.

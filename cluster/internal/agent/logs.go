@@ -10,8 +10,8 @@ import (
 	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/keylock"
-	"satld/internal/loop"
+	"satld/internal/util/keylock"
+	"satld/internal/util/loop"
 )
 
 // serveLogs publishes the output that clients of the managers subscribe to.

@@ -24,7 +24,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"satld/cluster/internal/clones"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

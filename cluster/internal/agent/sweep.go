@@ -9,7 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 )
 
 // Sweeper is an Executor that finds its tasks from before the agent's start, as satld's does. For any other,

@@ -14,8 +14,8 @@ import (
 	"github.com/moby/swarmkit/v2/api/equality"
 	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 
-	"satld/internal/condition"
-	"satld/internal/loop"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"filippo.io/age"
 	"golang.org/x/text/unicode/norm"
 
-	"satld/internal/textfile"
+	"satld/internal/util/textfile"
 )
 
 const (

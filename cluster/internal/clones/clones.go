@@ -23,7 +23,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/cluster/internal/rpc"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 const (

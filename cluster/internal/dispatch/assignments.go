@@ -9,8 +9,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/loop"
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/loop"
 )
 
 // taskChanges has the IDs of changed tasks. The value is false if the agent has reported the

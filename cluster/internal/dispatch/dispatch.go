@@ -27,9 +27,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"satld/internal/loop"
-	"satld/internal/storepeek"
-	"satld/internal/storewatch"
+	"satld/internal/store/storepeek"
+	"satld/internal/store/storewatch"
+	"satld/internal/util/loop"
 )
 
 const (

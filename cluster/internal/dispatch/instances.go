@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/cluster/internal/clones"
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 )
 

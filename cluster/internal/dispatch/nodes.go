@@ -12,7 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"satld/cluster/internal/clones"
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/internal/clones"
-	"satld/internal/nodeid"
+	"satld/internal/model/nodeid"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"satld/internal/portaddr"
-	"satld/internal/storepeek"
+	"satld/internal/model/portaddr"
+	"satld/internal/store/storepeek"
 	"satld/orchestrator"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"google.golang.org/grpc/codes"
 
-	"satld/internal/portaddr"
+	"satld/internal/model/portaddr"
 )
 
 func TestEarlierReleaseGetsNoRestrictedPort(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/cluster/internal/clones"
-	"satld/internal/loop"
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
 

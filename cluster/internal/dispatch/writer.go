@@ -17,9 +17,9 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 
-	"satld/internal/condition"
-	"satld/internal/loop"
-	"satld/internal/storepeek"
+	"satld/internal/model/condition"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -20,9 +20,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/limits"
-	"satld/internal/records"
-	"satld/internal/storepeek"
+	"satld/internal/store/limits"
+	"satld/internal/store/records"
+	"satld/internal/store/storepeek"
 	"satld/orchestrator"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"pgregory.net/rapid"
 
-	"satld/internal/limits"
+	"satld/internal/store/limits"
 )
 
 // counter is a proposer that commits at once, so that objects get versions and

@@ -6,8 +6,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/condition"
-	"satld/internal/storepeek"
+	"satld/internal/model/condition"
+	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 )
 

@@ -19,9 +19,9 @@ import (
 
 	"satld/cluster/allocator"
 	"satld/cluster/internal/rpc"
-	"satld/internal/limits"
-	"satld/internal/reason"
-	"satld/internal/stacks"
+	"satld/internal/model/reason"
+	"satld/internal/model/stacks"
+	"satld/internal/store/limits"
 	"satld/raft"
 )
 

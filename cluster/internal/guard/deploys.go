@@ -10,9 +10,9 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
-	"satld/internal/deploys"
-	"satld/internal/fault"
-	"satld/internal/stacks"
+	"satld/internal/model/deploys"
+	"satld/internal/model/stacks"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 )
 

@@ -11,11 +11,11 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
-	"satld/internal/depends"
-	"satld/internal/deploys"
-	"satld/internal/limits"
-	"satld/internal/stacks"
-	"satld/internal/storepeek"
+	"satld/internal/model/depends"
+	"satld/internal/model/deploys"
+	"satld/internal/model/stacks"
+	"satld/internal/store/limits"
+	"satld/internal/store/storepeek"
 )
 
 var (

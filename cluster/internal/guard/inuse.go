@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"satld/internal/jobrun"
-	"satld/internal/stacks"
-	"satld/internal/storepeek"
+	"satld/internal/model/jobrun"
+	"satld/internal/model/stacks"
+	"satld/internal/store/storepeek"
 	"satld/orchestrator"
 )
 

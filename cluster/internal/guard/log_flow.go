@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/status"
 
-	"satld/internal/limits"
+	"satld/internal/store/limits"
 )
 
 // logStarts is how many subscriptions start at a time. Each copies all tasks of its service.

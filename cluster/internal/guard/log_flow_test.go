@@ -14,7 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"google.golang.org/grpc"
 
-	"satld/internal/limits"
+	"satld/internal/store/limits"
 )
 
 // channelStream is a server's stream without buffers, whose messages go to a channel.

@@ -11,10 +11,10 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/internal/failures"
-	"satld/internal/fault"
-	"satld/internal/revision"
-	"satld/internal/stacks"
-	"satld/internal/storepeek"
+	"satld/internal/model/revision"
+	"satld/internal/model/stacks"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 )
 

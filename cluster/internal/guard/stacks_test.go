@@ -17,10 +17,10 @@ import (
 	"github.com/moby/swarmkit/v2/identity"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/limits"
-	"satld/internal/stacks"
-	"satld/internal/stopmark"
-	"satld/internal/storepeek"
+	"satld/internal/model/stacks"
+	"satld/internal/model/stopmark"
+	"satld/internal/store/limits"
+	"satld/internal/store/storepeek"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )

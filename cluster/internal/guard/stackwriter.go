@@ -12,12 +12,12 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"google.golang.org/grpc/status"
 
-	"satld/internal/fault"
-	"satld/internal/jobrun"
-	"satld/internal/limits"
-	"satld/internal/revision"
-	"satld/internal/stacks"
-	"satld/internal/storepeek"
+	"satld/internal/model/jobrun"
+	"satld/internal/model/revision"
+	"satld/internal/model/stacks"
+	"satld/internal/store/limits"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/fault"
 	"satld/orchestrator"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/moby/swarmkit/v2/api/naming"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/liveness"
-	"satld/internal/storepeek"
+	"satld/internal/model/liveness"
+	"satld/internal/store/storepeek"
 )
 
 // ListServiceStatuses counts the tasks of services. SwarmKit's own method copies each task.

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/status"
 
-	"satld/internal/limits"
-	"satld/internal/storepeek"
+	"satld/internal/store/limits"
+	"satld/internal/store/storepeek"
 )
 
 // sharedTurns is how many services may be created at a time.

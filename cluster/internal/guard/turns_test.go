@@ -13,7 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/limits"
+	"satld/internal/store/limits"
 )
 
 // heldCreates lets creates wait between their check and their write.

@@ -18,7 +18,7 @@ import (
 	"github.com/moby/swarmkit/v2/ca/keyutils"
 	"github.com/moby/swarmkit/v2/manager/encryption"
 
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 	"satld/raft"
 )
 

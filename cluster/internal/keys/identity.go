@@ -30,7 +30,7 @@ import (
 	swarmid "github.com/moby/swarmkit/v2/identity"
 	"github.com/opencontainers/go-digest"
 
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 )
 
 // Identity is this node's certificate, signed by the cluster's root

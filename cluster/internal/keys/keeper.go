@@ -19,8 +19,8 @@ import (
 	"github.com/moby/swarmkit/v2/ca"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/atomicfile"
-	"satld/internal/storewatch"
+	"satld/internal/host/atomicfile"
+	"satld/internal/store/storewatch"
 	"satld/raft"
 )
 

@@ -18,9 +18,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"satld/internal/records"
-	"satld/internal/storepeek"
-	"satld/internal/storewatch"
+	"satld/internal/store/records"
+	"satld/internal/store/storepeek"
+	"satld/internal/store/storewatch"
 	"satld/network"
 	"satld/network/wireguard"
 	"satld/raft"

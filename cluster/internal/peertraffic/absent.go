@@ -20,9 +20,9 @@ import (
 
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
-	"satld/internal/atomicfile"
-	"satld/internal/condition"
-	"satld/internal/loop"
+	"satld/internal/host/atomicfile"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 	"satld/traffic"
 )
 

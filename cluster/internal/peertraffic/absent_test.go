@@ -21,7 +21,7 @@ import (
 
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/traffic"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/allocator"
-	"satld/internal/records"
+	"satld/internal/store/records"
 	"satld/network"
 )
 

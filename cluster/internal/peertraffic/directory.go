@@ -13,7 +13,7 @@ import (
 
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // pending collects the changes of the store, or of a manager's directory, while the observer is busy.

@@ -27,8 +27,8 @@ import (
 
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
-	"satld/internal/condition"
-	"satld/internal/loop"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 	"satld/traffic"
 )
 

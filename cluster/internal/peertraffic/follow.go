@@ -12,7 +12,7 @@ import (
 
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 func (t *Exchange) newFollower() *peers.Follower {

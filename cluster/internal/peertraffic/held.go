@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"satld/cluster/peers"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/traffic"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/traffic"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"satld/cluster/peers"
-	"satld/internal/datapath"
+	"satld/internal/model/datapath"
 )
 
 // PathMemory hands the verdicts on data paths from one Exchange of a daemon to the next. A node that changes

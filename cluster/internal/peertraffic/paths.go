@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"satld/cluster/peers"
-	"satld/internal/datapath"
-	"satld/internal/loop"
+	"satld/internal/model/datapath"
+	"satld/internal/util/loop"
 	"satld/network/wireguard"
 )
 

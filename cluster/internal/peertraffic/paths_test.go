@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"satld/cluster/peers"
-	"satld/internal/datapath"
+	"satld/internal/model/datapath"
 	"satld/traffic"
 )
 

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"satld/cluster/peers"
-	"satld/internal/atomicfile"
-	"satld/internal/loop"
+	"satld/internal/host/atomicfile"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"satld/cluster/peers"
-	"satld/internal/condition"
-	"satld/internal/loop"
+	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 )
 
 // These bound the pause between two looks at the directory while a stop waits for it.

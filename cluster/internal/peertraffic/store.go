@@ -14,7 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/peers"
-	"satld/internal/storewatch"
+	"satld/internal/store/storewatch"
 )
 
 // rereadInterval is how often the whole store is read, to make up for a missed event.

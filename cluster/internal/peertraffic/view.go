@@ -9,7 +9,7 @@ import (
 	"satld/cluster/allocator"
 	"satld/cluster/internal/keys"
 	"satld/cluster/peers"
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
 	"satld/network"
 	"satld/swarmspec"
 	"satld/traffic"

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/tap"
 
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
 )
 
 // Access decides which callers this node answers.

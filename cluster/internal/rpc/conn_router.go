@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 
-	"satld/internal/pipe"
+	"satld/internal/util/pipe"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"satld/internal/pipe"
+	"satld/internal/util/pipe"
 )
 
 // Connections that send nothing are closed: the oldest as soon as there are too many, and the others

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/health/grpc_health_v1"
 
-	"satld/internal/pipe"
+	"satld/internal/util/pipe"
 	"satld/test/testutil"
 )
 

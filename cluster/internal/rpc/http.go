@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"satld/internal/pipe"
+	"satld/internal/util/pipe"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"satld/internal/pipe"
+	"satld/internal/util/pipe"
 )
 
 // acceptPause is the wait after a temporary failure to accept.

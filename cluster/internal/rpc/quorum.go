@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"satld/internal/loop"
-	"satld/internal/reason"
+	"satld/internal/model/reason"
+	"satld/internal/util/loop"
 	"satld/raft"
 )
 

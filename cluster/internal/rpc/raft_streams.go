@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"satld/internal/loop"
-	"satld/internal/pipe"
+	"satld/internal/util/loop"
+	"satld/internal/util/pipe"
 )
 
 // streamChunk is the size of raft's data in one message, in bytes.

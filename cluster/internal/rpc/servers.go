@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 
-	"satld/internal/pipe"
+	"satld/internal/util/pipe"
 )
 
 // maxMessage bounds a gRPC message between managers, in bytes. It is enough for a service with

@@ -9,8 +9,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 
-	"satld/internal/replica"
-	"satld/internal/taskstate"
+	"satld/internal/model/replica"
+	"satld/internal/model/taskstate"
 )
 
 func TestSecondClaim(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"context"
 	"slices"
 
-	"satld/internal/hostdir"
+	"satld/internal/host/hostdir"
 )
 
 // Deleted returns those of some paths that tasks have written to, and that are gone although their disk is mounted.

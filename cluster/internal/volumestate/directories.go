@@ -12,9 +12,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/hostdir"
-	"satld/internal/records"
-	"satld/internal/storepeek"
+	"satld/internal/host/hostdir"
+	"satld/internal/store/records"
+	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 )
 

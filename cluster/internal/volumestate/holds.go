@@ -8,7 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/records"
+	"satld/internal/store/records"
 )
 
 // Hold keeps tasks from using a volume, while it is moved or rolled back.

@@ -27,8 +27,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"satld/internal/records"
-	"satld/internal/storepeek"
+	"satld/internal/store/records"
+	"satld/internal/store/storepeek"
 	"satld/raft"
 	"satld/volume"
 )

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"satld/cluster/internal/rpc"
-	"satld/internal/keylock"
-	"satld/internal/loop"
-	"satld/internal/platform"
-	"satld/internal/replica"
+	"satld/internal/host/platform"
+	"satld/internal/model/replica"
+	"satld/internal/util/keylock"
+	"satld/internal/util/loop"
 	"satld/volume"
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/template"
 
-	"satld/internal/records"
-	"satld/internal/replica"
-	"satld/internal/traits"
+	"satld/internal/model/replica"
+	"satld/internal/model/traits"
+	"satld/internal/store/records"
 )
 
 // The store has the volumes of each node and the holds as SwarmKit resources of these kinds.

@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"satld/internal/hostdir"
+	"satld/internal/host/hostdir"
 )
 
 const (

@@ -10,10 +10,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/records"
-	"satld/internal/replica"
-	"satld/internal/storepeek"
-	"satld/internal/taskstate"
+	"satld/internal/model/replica"
+	"satld/internal/model/taskstate"
+	"satld/internal/store/records"
+	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 )
 

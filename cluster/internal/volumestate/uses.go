@@ -13,10 +13,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/hostdir"
-	"satld/internal/liveness"
-	"satld/internal/records"
-	"satld/internal/storepeek"
+	"satld/internal/host/hostdir"
+	"satld/internal/model/liveness"
+	"satld/internal/store/records"
+	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 )
 

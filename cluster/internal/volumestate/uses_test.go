@@ -12,7 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/hostdir"
+	"satld/internal/host/hostdir"
 )
 
 // usesBench has the service db, which mounts dir. Its task "serves" runs on n1, and the later task "failed" ran on n2.

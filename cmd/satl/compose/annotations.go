@@ -9,7 +9,7 @@ import (
 
 	"github.com/sirupsen/logrus"
 
-	"satld/internal/taskopts"
+	"satld/internal/model/taskopts"
 )
 
 // A service has no annotations, so those for the parameters of a jail become container labels.

@@ -15,9 +15,9 @@ import (
 	"github.com/mattn/go-shellwords"
 	"github.com/sirupsen/logrus"
 
-	"satld/internal/depends"
-	"satld/internal/platform"
-	"satld/internal/taskopts"
+	"satld/internal/host/platform"
+	"satld/internal/model/depends"
+	"satld/internal/model/taskopts"
 )
 
 var commandKeys = []string{"services.*.command", "services.*.entrypoint"}

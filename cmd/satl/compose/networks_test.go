@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/taskopts"
+	"satld/internal/model/taskopts"
 )
 
 func TestKeysThatANetworkModeRulesOut(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"github.com/containerd/platforms"
 	"github.com/docker/docker/api/types/container"
 
-	"satld/internal/platform"
-	"satld/internal/taskopts"
+	"satld/internal/host/platform"
+	"satld/internal/model/taskopts"
 )
 
 // adaptModel expresses what stack files lack in what they have: labels, networks and aliases.

@@ -12,7 +12,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	stacktypes "github.com/docker/cli/cli/compose/types"
 
-	"satld/internal/depends"
+	"satld/internal/model/depends"
 )
 
 // Stage is a group of services that are deployed together. The daemon's start order cannot wait for the end of a

@@ -9,7 +9,7 @@ import (
 	stacktypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/depends"
+	"satld/internal/model/depends"
 )
 
 const orderedFile = `services:

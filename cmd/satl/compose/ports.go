@@ -14,7 +14,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/cli/cli/compose/template"
 
-	"satld/internal/portaddr"
+	"satld/internal/model/portaddr"
 )
 
 // stackPorts returns the list ports of a stack file, for addressesAsLabel.

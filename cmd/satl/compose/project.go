@@ -16,8 +16,8 @@ import (
 	"github.com/sirupsen/logrus"
 	"go.yaml.in/yaml/v3"
 
-	"satld/internal/reason"
-	"satld/internal/taskopts"
+	"satld/internal/model/reason"
+	"satld/internal/model/taskopts"
 )
 
 // Project is a Compose project as a stack.

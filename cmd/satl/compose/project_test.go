@@ -12,7 +12,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"go.yaml.in/yaml/v3"
 
-	"satld/internal/textfile"
+	"satld/internal/util/textfile"
 )
 
 type files = map[string]string

@@ -6,7 +6,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/restart/unstated"
+	"satld/internal/model/restart/unstated"
 )
 
 // allowEnd lets a service complete if the file neither asks for restarts nor describes a server.

@@ -11,7 +11,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	stacktypes "github.com/docker/cli/cli/compose/types"
 
-	"satld/internal/depends"
+	"satld/internal/model/depends"
 )
 
 // Selects reports whether a service is among those that were loaded, and not only in the files.

@@ -23,7 +23,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"satld/cmd/satl/internal/checkout"
-	"satld/internal/textfile"
+	"satld/internal/util/textfile"
 )
 
 // Options select a project. Empty fields have Docker Compose's defaults.

@@ -21,7 +21,7 @@ import (
 	stacktypes "github.com/docker/cli/cli/compose/types"
 	"github.com/sirupsen/logrus"
 
-	"satld/internal/taskopts"
+	"satld/internal/model/taskopts"
 )
 
 // StackOptions select the files of `stack deploy` or `stack config`.

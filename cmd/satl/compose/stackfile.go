@@ -15,7 +15,7 @@ import (
 	"github.com/docker/cli/cli/compose/template"
 	"go.yaml.in/yaml/v3"
 
-	"satld/internal/depends"
+	"satld/internal/model/depends"
 )
 
 // mapping is a part of a parsed Compose file.

@@ -12,8 +12,8 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/sirupsen/logrus"
 
-	"satld/internal/depends"
-	"satld/internal/preset"
+	"satld/internal/model/depends"
+	"satld/internal/model/preset"
 )
 
 // Docker's defaults.

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/guess"
+	"satld/internal/model/guess"
 )
 
 func TestAllowStart(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	stacktypes "github.com/docker/cli/cli/compose/types"
 	"github.com/sirupsen/logrus"
 
-	"satld/internal/taskopts"
+	"satld/internal/model/taskopts"
 )
 
 // unusedKeys of a service only get a warning, if they are still in the file when it is loaded as a stack.

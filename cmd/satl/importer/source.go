@@ -16,7 +16,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/api/types/volume"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // pollInterval is how often the state of tasks is read.

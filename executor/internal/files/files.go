@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"satld/executor/internal/record"
-	"satld/internal/fstree"
-	"satld/internal/resolvconf"
+	"satld/internal/host/fstree"
+	"satld/internal/host/resolvconf"
 	"satld/jail"
 	"satld/network"
 )

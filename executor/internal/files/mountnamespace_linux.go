@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/jail"
 )
 

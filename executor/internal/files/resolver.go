@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"satld/executor/internal/record"
-	"satld/internal/resolvconf"
+	"satld/internal/host/resolvconf"
 	"satld/network"
 	"satld/traffic/resolver"
 )

@@ -9,8 +9,8 @@ import (
 	"cmp"
 	"slices"
 
-	"satld/internal/condition"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
+	"satld/internal/model/condition"
 	"satld/traffic/redirect"
 )
 

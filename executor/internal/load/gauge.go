@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"satld/healthcheck/probe"
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 )
 
 const (

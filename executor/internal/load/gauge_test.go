@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"satld/healthcheck/probe"
-	"satld/internal/condition"
+	"satld/internal/model/condition"
 )
 
 // play gives a gauge one result every 8 s, and returns when the last has ended.

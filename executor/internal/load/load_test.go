@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"satld/healthcheck/probe"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 )
 
 var start = time.Unix(1000, 0)

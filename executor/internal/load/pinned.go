@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 )
 
 // Reading is a sample of a task's sockets.

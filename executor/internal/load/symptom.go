@@ -10,7 +10,7 @@ import (
 	"net/http"
 
 	"satld/healthcheck/probe"
-	"satld/internal/probeoutput"
+	"satld/internal/model/probeoutput"
 )
 
 // Symptom is what the result of a probe says about load.

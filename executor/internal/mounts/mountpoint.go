@@ -12,8 +12,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/mount"
 
-	"satld/internal/replica"
-	"satld/internal/traits"
+	"satld/internal/model/replica"
+	"satld/internal/model/traits"
 	"satld/jail"
 	"satld/volume"
 )

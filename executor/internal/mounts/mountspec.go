@@ -16,7 +16,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/mount"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/volume"
 )
 

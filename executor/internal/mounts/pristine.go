@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/fstree"
+	"satld/internal/host/fstree"
 )
 
 // fileClockLag is more than the times of files can be behind the clock.

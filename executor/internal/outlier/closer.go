@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"time"
 
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 )
 
 func TestOnlyLastingFailuresCostConnections(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"satld/healthcheck"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 )
 
 var start = time.Unix(1000, 0)

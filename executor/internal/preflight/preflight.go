@@ -16,9 +16,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/mounttable"
-	"satld/internal/platform"
-	"satld/internal/program"
+	"satld/internal/host/mounttable"
+	"satld/internal/host/platform"
+	"satld/internal/host/program"
 	"satld/jail"
 )
 

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"syscall"
 
-	"satld/internal/fstree"
-	"satld/internal/mounttable"
+	"satld/internal/host/fstree"
+	"satld/internal/host/mounttable"
 )
 
 // maxLinks is how many symbolic links a path may lead through, as in Linux.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/restart"
+	"satld/internal/model/restart"
 
 	"github.com/moby/swarmkit/v2/api"
 )

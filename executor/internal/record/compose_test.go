@@ -9,7 +9,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/replica"
+	"satld/internal/model/replica"
 	"satld/swarmspec"
 )
 

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"strings"
 
-	"satld/internal/condition"
-	"satld/internal/reason"
+	"satld/internal/model/condition"
+	"satld/internal/model/reason"
 	"satld/swarmspec"
 )
 

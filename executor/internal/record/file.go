@@ -15,8 +15,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/executor/internal/mounts"
-	"satld/internal/atomicfile"
-	"satld/internal/unreadable"
+	"satld/internal/host/atomicfile"
+	"satld/internal/host/unreadable"
 )
 
 // recordVersion is raised when older daemons can no longer read the record.

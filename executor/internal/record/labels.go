@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"satld/healthcheck"
-	"satld/internal/condition"
-	"satld/internal/depends"
-	"satld/internal/preset"
-	"satld/internal/replica"
-	"satld/internal/restart"
+	"satld/internal/model/condition"
+	"satld/internal/model/depends"
+	"satld/internal/model/preset"
+	"satld/internal/model/replica"
+	"satld/internal/model/restart"
 	"satld/swarmspec"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/image"
-	"satld/internal/guess"
+	"satld/internal/model/guess"
 	"satld/swarmspec"
 )
 

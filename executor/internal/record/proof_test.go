@@ -5,8 +5,8 @@ package record
 import (
 	"testing"
 
-	"satld/internal/condition"
-	"satld/internal/guess"
+	"satld/internal/model/condition"
+	"satld/internal/model/guess"
 )
 
 func TestUnconfirmed(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/loop"
-	"satld/internal/restart"
-	"satld/internal/traits"
+	"satld/internal/model/restart"
+	"satld/internal/model/traits"
+	"satld/internal/util/loop"
 )
 
 // Docker's delays between the end of a container and its restart by its policy. Each is twice the

@@ -10,8 +10,8 @@ import (
 	"github.com/docker/docker/api/types/mount"
 
 	"satld/executor/internal/mounts"
-	"satld/internal/hostdir"
-	"satld/internal/traits"
+	"satld/internal/host/hostdir"
+	"satld/internal/model/traits"
 )
 
 // Inspect describes the container's data, after a look at the sources of its bind mounts. Links in these are resolved.

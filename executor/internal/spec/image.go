@@ -14,7 +14,7 @@ import (
 	"satld/executor/internal/record"
 	"satld/healthcheck"
 	"satld/image"
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // FillFrom fills in what the container's configuration does not set from the image: command,

@@ -19,8 +19,8 @@ import (
 	"github.com/docker/go-units"
 
 	"satld/executor/internal/record"
-	"satld/internal/fault"
-	"satld/internal/reason"
+	"satld/internal/model/reason"
+	"satld/internal/util/fault"
 	"satld/jail"
 	"satld/jail/syslog"
 )

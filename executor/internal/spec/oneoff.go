@@ -12,8 +12,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/executor/internal/record"
-	"satld/internal/oneoff"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
+	"satld/internal/model/oneoff"
 	"satld/traffic"
 )
 

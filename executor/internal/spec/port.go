@@ -17,7 +17,7 @@ import (
 	"github.com/docker/go-connections/nat"
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/swarmspec"
 	"satld/traffic/redirect"
 )

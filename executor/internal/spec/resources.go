@@ -10,9 +10,9 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/fault"
-	"satld/internal/platform"
-	"satld/internal/taskopts"
+	"satld/internal/host/platform"
+	"satld/internal/model/taskopts"
+	"satld/internal/util/fault"
 	"satld/jail"
 )
 

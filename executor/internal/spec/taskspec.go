@@ -23,7 +23,7 @@ import (
 
 	"satld/executor/internal/record"
 	"satld/healthcheck"
-	"satld/internal/taskopts"
+	"satld/internal/model/taskopts"
 	"satld/jail"
 	"satld/jail/seccomp"
 	"satld/network"

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 )
 
 func TestShrinkingQueueIsInUse(t *testing.T) {

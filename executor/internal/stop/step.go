@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"time"
 
-	"satld/internal/loop"
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
+	"satld/internal/util/loop"
 	"satld/network"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 	"satld/jail/shim"
 )
 

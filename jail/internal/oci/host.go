@@ -12,7 +12,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
-	"satld/internal/finding"
+	"satld/internal/host/finding"
 )
 
 // Host does what containers need from the system besides the runtime's commands, such as

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"net/netip"
 
-	"satld/internal/resources"
+	"satld/internal/model/resources"
 	"satld/jail/syslog"
 )
 

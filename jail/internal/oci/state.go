@@ -13,7 +13,7 @@ import (
 	"github.com/containerd/errdefs"
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/jail/shim"
 )
 

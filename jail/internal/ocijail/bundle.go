@@ -12,7 +12,7 @@ import (
 
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/jail/internal/oci"
 	"satld/jail/internal/umask"
 	"satld/jail/seccomp"

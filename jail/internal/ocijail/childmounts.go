@@ -14,9 +14,9 @@ import (
 
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
-	"satld/internal/bsdsys"
-	"satld/internal/fault"
-	"satld/internal/mounttable"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/mounttable"
+	"satld/internal/util/fault"
 	"satld/jail/internal/oci"
 )
 

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"satld/internal/bsdsys"
-	"satld/internal/keylock"
+	"satld/internal/host/bsdsys"
+	"satld/internal/util/keylock"
 )
 
 // jailClocks has the CPU time of each jail whose usage was read. No figure of the system is enough by

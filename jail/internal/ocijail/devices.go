@@ -12,7 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/jail/internal/oci"
 )
 

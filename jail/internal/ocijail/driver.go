@@ -10,7 +10,7 @@ package ocijail
 import (
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/jail/internal/oci"
 	"satld/jail/shim"
 )

@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/jail/shim"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/moby/sys/symlink"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/jail/internal/oci"
 )
 

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"satld/internal/bsdsys"
-	"satld/internal/loop"
+	"satld/internal/host/bsdsys"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -20,9 +20,9 @@ import (
 	"github.com/containerd/errdefs"
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
-	"satld/internal/bsdsys"
-	"satld/internal/fault"
-	"satld/internal/loop"
+	"satld/internal/host/bsdsys"
+	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/jail/internal/oci"
 	"satld/jail/reap"
 	"satld/jail/shim"

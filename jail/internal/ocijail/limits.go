@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strconv"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
-	"satld/internal/fault"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
+	"satld/internal/util/fault"
 	"satld/jail/internal/oci"
 )
 

@@ -13,9 +13,9 @@ import (
 	"slices"
 	"strconv"
 
-	"satld/internal/bsdsys"
-	"satld/internal/fault"
-	"satld/internal/mounttable"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/mounttable"
+	"satld/internal/util/fault"
 	"satld/jail/internal/oci"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
 	"satld/jail/internal/oci"
 	"satld/test/fakefreebsd/toolkernel"
 )

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"satld/internal/bsdsys"
-	"satld/internal/fault"
+	"satld/internal/host/bsdsys"
+	"satld/internal/util/fault"
 	"satld/jail/internal/oci"
 )
 

@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
-	"satld/internal/loop"
-	"satld/internal/priority"
+	"satld/internal/host/priority"
+	"satld/internal/util/loop"
 	"satld/jail/internal/oci"
 	"satld/jail/internal/umask"
 	"satld/jail/reap"

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"satld/internal/bsdsys"
-	"satld/internal/mounttable"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/mounttable"
 	"satld/jail/internal/oci"
 	"satld/jail/shim"
 )

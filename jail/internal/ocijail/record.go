@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
-	"satld/internal/atomicfile"
-	"satld/internal/unreadable"
+	"satld/internal/host/atomicfile"
+	"satld/internal/host/unreadable"
 	"satld/jail/internal/oci"
 	"satld/jail/shim"
 )

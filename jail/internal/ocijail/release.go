@@ -10,8 +10,8 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"satld/internal/fault"
-	"satld/internal/finding"
+	"satld/internal/host/finding"
+	"satld/internal/util/fault"
 	"satld/jail/internal/oci"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/finding"
+	"satld/internal/host/finding"
 	"satld/jail/internal/oci"
 )
 

@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
-	"satld/internal/bsdsys"
-	"satld/internal/mounttable"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/mounttable"
 	"satld/jail/reap"
 )
 

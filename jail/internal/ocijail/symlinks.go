@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 	"satld/jail/internal/oci"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
 )
 
 // tool runs one of FreeBSD's commands and returns its output.

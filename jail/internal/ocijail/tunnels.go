@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/jail/internal/oci"
 )
 

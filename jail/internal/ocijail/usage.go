@@ -13,9 +13,9 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"satld/internal/bsdsys"
-	"satld/internal/fault"
-	"satld/internal/resources"
+	"satld/internal/host/bsdsys"
+	"satld/internal/model/resources"
+	"satld/internal/util/fault"
 	"satld/jail/internal/oci"
 )
 

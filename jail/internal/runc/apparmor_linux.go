@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"satld/internal/finding"
+	"satld/internal/host/finding"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"satld/internal/fault"
+	"satld/internal/util/fault"
 )
 
 // capNames has Linux's capabilities, indexed by their numbers (capabilities(7)).

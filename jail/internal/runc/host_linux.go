@@ -18,8 +18,8 @@ import (
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/finding"
-	"satld/internal/loop"
+	"satld/internal/host/finding"
+	"satld/internal/util/loop"
 	"satld/jail/cgroup"
 	"satld/jail/internal/oci"
 	"satld/jail/seccomp"

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/jail/cgroup"
 )
 

@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/loop"
-	"satld/internal/oom"
+	"satld/internal/host/oom"
+	"satld/internal/util/loop"
 	"satld/jail/cgroup"
 	"satld/jail/entry"
 	"satld/jail/internal/oci"

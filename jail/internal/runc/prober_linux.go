@@ -17,7 +17,7 @@ import (
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/jail/cgroup"
 	"satld/jail/entry"
 	"satld/jail/internal/oci"

@@ -10,8 +10,8 @@ import (
 
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
-	"satld/internal/fault"
-	"satld/internal/resources"
+	"satld/internal/model/resources"
+	"satld/internal/util/fault"
 	"satld/jail/internal/oci"
 )
 

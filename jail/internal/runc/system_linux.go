@@ -15,9 +15,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/command"
-	"satld/internal/finding"
-	"satld/internal/oom"
+	"satld/internal/host/command"
+	"satld/internal/host/finding"
+	"satld/internal/host/oom"
 	"satld/jail/cgroup"
 	"satld/jail/internal/oci"
 	"satld/jail/seccomp"

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"satld/internal/finding"
+	"satld/internal/host/finding"
 	"satld/jail/internal/oci"
 )
 

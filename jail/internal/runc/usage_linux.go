@@ -12,7 +12,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/prometheus/procfs"
 
-	"satld/internal/command"
+	"satld/internal/host/command"
 	"satld/jail/cgroup"
 	"satld/jail/internal/oci"
 )

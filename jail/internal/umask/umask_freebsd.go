@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // Start starts the runtime, and corrects the umask of target in the background. done is closed when nothing is

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/checksum"
-	"satld/internal/datapath"
+	"satld/internal/model/datapath"
+	"satld/internal/util/checksum"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/net/bpf"
 
-	"satld/internal/datapath"
+	"satld/internal/model/datapath"
 )
 
 // If packets pass in one direction only, the other node's probes arrive. They are no answers.

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/datapath"
+	"satld/internal/model/datapath"
 )
 
 // pollInterval is how often a wait for answers looks at its context.

@@ -13,11 +13,11 @@ import (
 	"github.com/moby/swarmkit/v2/manager/scheduler"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/diskspace"
-	"satld/internal/platform"
-	"satld/internal/reason"
-	"satld/internal/storepeek"
-	"satld/internal/taskstate"
+	"satld/internal/host/platform"
+	"satld/internal/model/diskspace"
+	"satld/internal/model/reason"
+	"satld/internal/model/taskstate"
+	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 )
 

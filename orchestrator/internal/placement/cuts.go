@@ -7,7 +7,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/datapath"
+	"satld/internal/model/datapath"
 	"satld/swarmspec"
 )
 

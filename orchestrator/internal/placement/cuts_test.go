@@ -7,7 +7,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/datapath"
+	"satld/internal/model/datapath"
 )
 
 // Node a reaches no other. It would be the first choice without that, because the others have more tasks.

@@ -8,7 +8,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/scheduler"
 
-	"satld/internal/taskstate"
+	"satld/internal/model/taskstate"
 	"satld/swarmspec"
 )
 

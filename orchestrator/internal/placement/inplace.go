@@ -5,7 +5,7 @@ package placement
 import (
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
 )
 
 // shared is what the usage counts twice, because tasks of one slot will have it one after the other.

@@ -16,9 +16,9 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 
-	"satld/internal/diskspace"
-	"satld/internal/platform"
-	"satld/internal/storepeek"
+	"satld/internal/host/platform"
+	"satld/internal/model/diskspace"
+	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 )
 

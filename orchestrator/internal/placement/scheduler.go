@@ -19,9 +19,9 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 
-	"satld/internal/storepeek"
-	"satld/internal/storewatch"
-	"satld/internal/taskstate"
+	"satld/internal/model/taskstate"
+	"satld/internal/store/storepeek"
+	"satld/internal/store/storewatch"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/taskstate"
+	"satld/internal/model/taskstate"
 )
 
 // failureMemory is how long a task's failure counts against its node.

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/nodeid"
+	"satld/internal/model/nodeid"
 	"satld/test/e2e/internal/harness"
 	"satld/test/nettest"
 )

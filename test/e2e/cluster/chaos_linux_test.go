@@ -20,7 +20,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/test/e2e/internal/harness"
 	"satld/test/internal/chaos"
 	"satld/test/internal/operator"

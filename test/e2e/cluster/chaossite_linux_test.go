@@ -27,7 +27,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/test/e2e/internal/harness"
 	"satld/test/internal/chaos"
 	"satld/test/internal/operator"

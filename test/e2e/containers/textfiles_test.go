@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/textfile"
+	"satld/internal/util/textfile"
 	"satld/test/e2e/internal/harness"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 )
 
 // A network with an IPv6 subnet has addresses, routes, names, probes, published ports and

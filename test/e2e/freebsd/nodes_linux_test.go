@@ -13,7 +13,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/test/nettest"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/test/fakefreebsd"
 	"satld/test/fakefreebsd/world"
 )

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"satld/api/satl"
-	"satld/internal/zfs"
+	"satld/internal/host/zfs"
 	"satld/test/fakefreebsd/world"
 	"satld/test/nettest"
 )

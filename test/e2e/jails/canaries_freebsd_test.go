@@ -14,7 +14,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/reason"
+	"satld/internal/model/reason"
 	"satld/swarmspec"
 	"satld/test/jailtest"
 )

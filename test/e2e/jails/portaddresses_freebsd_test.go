@@ -9,7 +9,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/portaddr"
+	"satld/internal/model/portaddr"
 )
 
 // The forwarder serves a port on the loopback, and pf one on another address. Neither answers elsewhere,

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/oom"
+	"satld/internal/host/oom"
 	"satld/test/jailtest"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/reason"
+	"satld/internal/model/reason"
 	"satld/test/e2e/internal/harness"
 	"satld/test/loadgen"
 	"satld/test/testutil"

@@ -18,7 +18,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/test/e2e/internal/harness"
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/test/e2e/internal/harness"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 	"satld/test/e2e/internal/harness"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"satld/internal/bsdsys"
+	"satld/internal/host/bsdsys"
 )
 
 // ParseIfconfig parses the output of ifconfig(8) for any number of interfaces.

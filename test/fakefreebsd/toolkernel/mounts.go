@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"satld/internal/bsdsys"
+	"satld/internal/host/bsdsys"
 )
 
 // ParseMounts parses the output of `mount -p`, which lists the oldest mount first. Lines that it

@@ -16,8 +16,8 @@ import (
 	"strconv"
 	"strings"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
 )
 
 // ifconfig turns the messages of ifconfig(8) into the errors of the system calls.

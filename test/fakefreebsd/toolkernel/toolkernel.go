@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
 	"satld/test/fakefreebsd/world"
 )
 

@@ -19,7 +19,7 @@ import (
 	"syscall"
 	"time"
 
-	"satld/internal/atomicfile"
+	"satld/internal/host/atomicfile"
 )
 
 // World is the whole state of one fake host.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/shutdown"
+	"satld/internal/model/shutdown"
 	"satld/test/internal/operator"
 	"satld/test/internal/schedule"
 )

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/test/internal/operator"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"

@@ -9,7 +9,7 @@ import (
 	"io"
 	"net/http"
 
-	"satld/internal/oneoff"
+	"satld/internal/model/oneoff"
 )
 
 // EnvOneOff has the ID that Run was given, in the environment of its command.

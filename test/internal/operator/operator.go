@@ -17,7 +17,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/replica"
+	"satld/internal/model/replica"
 	"satld/test/internal/schedule"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"satld/api/satl"
-	"satld/internal/depends"
+	"satld/internal/model/depends"
 	"satld/test/internal/schedule"
 )
 

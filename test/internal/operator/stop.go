@@ -11,7 +11,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/stopmark"
+	"satld/internal/model/stopmark"
 	"satld/test/internal/schedule"
 )
 

@@ -27,7 +27,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"satld/api/satl"
-	"satld/internal/reason"
+	"satld/internal/model/reason"
 )
 
 // cluster is a daemon in memory, without configs and releases. The ID of an object is its name. It keeps three revisions.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/reason"
+	"satld/internal/model/reason"
 )
 
 // NewEdit returns a plan for deployed services, which Edit changes without their file.

@@ -18,7 +18,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/client"
 
-	"satld/internal/reason"
+	"satld/internal/model/reason"
 )
 
 // labelVersionOf is set on each version of a secret or config but the first, and has the name of that one.

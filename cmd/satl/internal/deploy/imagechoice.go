@@ -10,7 +10,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/reason"
+	"satld/internal/model/reason"
 )
 
 // pin is an image as a spec names it.

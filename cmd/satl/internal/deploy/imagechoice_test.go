@@ -10,7 +10,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
-	"satld/internal/reason"
+	"satld/internal/model/reason"
 )
 
 func TestChooseImage(t *testing.T) {

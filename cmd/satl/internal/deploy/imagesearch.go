@@ -19,8 +19,8 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/pkg/jsonmessage"
 
-	"satld/internal/credentials"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
+	"satld/internal/model/credentials"
 )
 
 // search finds the candidates for the name of an image, and gives each service that uses the name one of them.

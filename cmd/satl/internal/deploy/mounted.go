@@ -8,7 +8,7 @@ import (
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/mount"
 
-	"satld/internal/volumeapi"
+	"satld/internal/model/volumeapi"
 )
 
 // MountedVolumes returns the volumes of a file for RemoveVolumes. Docker Compose deletes only those that

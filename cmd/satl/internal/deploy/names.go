@@ -13,8 +13,8 @@ import (
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/depends"
-	"satld/internal/replica"
+	"satld/internal/model/depends"
+	"satld/internal/model/replica"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/depends"
+	"satld/internal/model/depends"
 )
 
 func TestServiceNames(t *testing.T) {

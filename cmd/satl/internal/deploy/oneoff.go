@@ -7,7 +7,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/portaddr"
+	"satld/internal/model/portaddr"
 )
 
 // PrepareOneOff creates the networks, secrets and configs of a stack with one service, and returns the spec for a

@@ -10,7 +10,7 @@ import (
 	"github.com/distribution/reference"
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/traits"
+	"satld/internal/model/traits"
 )
 
 // checkStaying refuses to start a service on the data of one that keeps running although the file no longer gives it that

@@ -26,7 +26,7 @@ import (
 	"github.com/docker/docker/client"
 
 	"satld/api/satl"
-	"satld/internal/escape"
+	"satld/internal/util/escape"
 )
 
 // attempts is how often a write is tried while other clients write the same object.

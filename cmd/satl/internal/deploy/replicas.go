@@ -11,8 +11,8 @@ import (
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/replica"
-	"satld/internal/traits"
+	"satld/internal/model/replica"
+	"satld/internal/model/traits"
 )
 
 // identifyReplicas gives the services of a Compose project their replica.ID, and keeps their restart policy.

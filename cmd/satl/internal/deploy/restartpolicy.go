@@ -11,7 +11,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/restart/unstated"
+	"satld/internal/model/restart/unstated"
 )
 
 // keepRestarts leaves a deployed service that is always restarted as it is, if its file has no key restart. So an

@@ -10,8 +10,8 @@ import (
 	"github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/traits"
-	"satld/internal/volumeapi"
+	"satld/internal/model/traits"
+	"satld/internal/model/volumeapi"
 )
 
 // warnOfSeparation warns about what tasks share on one machine, but not on several.

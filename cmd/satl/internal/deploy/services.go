@@ -11,8 +11,8 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/depends"
-	"satld/internal/escape"
+	"satld/internal/model/depends"
+	"satld/internal/util/escape"
 )
 
 // Service is a service of the stack.

@@ -11,8 +11,8 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/reason"
-	"satld/internal/taskopts"
+	"satld/internal/model/reason"
+	"satld/internal/model/taskopts"
 )
 
 // WriteStep writes announced services for a leader that cannot carry out a deploy, and removes the orphans in the first step.

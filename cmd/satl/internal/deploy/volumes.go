@@ -19,9 +19,9 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/loop"
-	"satld/internal/replica"
-	"satld/internal/volumeapi"
+	"satld/internal/model/replica"
+	"satld/internal/model/volumeapi"
+	"satld/internal/util/loop"
 )
 
 // Nodes remove the containers of ended tasks in the background, and these hold their volumes until then.

@@ -14,7 +14,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/escape"
+	"satld/internal/util/escape"
 )
 
 func stackPath(stack, rest string) string { return "/stacks/" + url.PathEscape(stack) + rest }

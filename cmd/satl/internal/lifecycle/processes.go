@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"satld/api/satl"
-	"satld/internal/escape"
-	"satld/internal/loop"
+	"satld/internal/util/escape"
+	"satld/internal/util/loop"
 )
 
 const (

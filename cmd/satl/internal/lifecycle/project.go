@@ -15,8 +15,8 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/cmd/satl/internal/deploy"
-	"satld/internal/depends"
-	"satld/internal/escape"
+	"satld/internal/model/depends"
+	"satld/internal/util/escape"
 )
 
 // Project is a selection of a stack's services.

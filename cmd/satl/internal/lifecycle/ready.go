@@ -13,9 +13,9 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/depends"
-	"satld/internal/loop"
-	"satld/internal/progress"
+	"satld/internal/model/depends"
+	"satld/internal/model/progress"
+	"satld/internal/util/loop"
 )
 
 // AwaitDependency waits until a deployed service meets the condition of a one-off command, by the rules of deploys.

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/cmd/satl/internal/deploy"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 )
 
 // poll is the time between two lists of tasks.

@@ -15,7 +15,7 @@ import (
 
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
-	"satld/internal/platform"
+	"satld/internal/host/platform"
 )
 
 // Image is the image of one service.

@@ -14,9 +14,9 @@ import (
 	"strconv"
 	"strings"
 
-	"satld/internal/bsdsys"
-	"satld/internal/finding"
-	"satld/internal/platform"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/finding"
+	"satld/internal/host/platform"
 )
 
 // Topic is that of the findings.

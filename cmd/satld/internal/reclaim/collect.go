@@ -6,8 +6,8 @@ import (
 	"context"
 	"time"
 
-	"satld/internal/diskspace"
-	"satld/internal/imageuse"
+	"satld/internal/host/imageuse"
+	"satld/internal/model/diskspace"
 )
 
 // Free space, as multiples of that at which the disk is almost full: see diskspace.Usage.Headroom.

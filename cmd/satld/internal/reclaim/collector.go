@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"satld/image"
-	"satld/internal/diskspace"
-	"satld/internal/imageuse"
-	"satld/internal/loop"
+	"satld/internal/host/imageuse"
+	"satld/internal/model/diskspace"
+	"satld/internal/util/loop"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"satld/image"
-	"satld/internal/diskspace"
-	"satld/internal/imageuse"
+	"satld/internal/host/imageuse"
+	"satld/internal/model/diskspace"
 )
 
 // node has a disk of 100 GiB that frees space late, as ZFS does, and unused images of 1 GiB.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"satld/image"
-	"satld/internal/diskspace"
+	"satld/internal/model/diskspace"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"satld/image"
-	"satld/internal/diskspace"
-	"satld/internal/imageuse"
+	"satld/internal/host/imageuse"
+	"satld/internal/model/diskspace"
 )
 
 // pool has unused images of 1 GiB with IDs of one letter.

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"satld/internal/bsdsys"
-	"satld/internal/mounttable"
-	"satld/internal/zfs"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/mounttable"
+	"satld/internal/host/zfs"
 )
 
 // Uncover unmounts the backups that hide the directory's own dataset, with the datasets that were mounted in

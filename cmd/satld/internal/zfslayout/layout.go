@@ -17,10 +17,10 @@ import (
 
 	"github.com/moby/sys/symlink"
 
-	"satld/internal/bsdsys"
-	"satld/internal/command"
-	"satld/internal/mounttable"
-	"satld/internal/zfs"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
+	"satld/internal/host/mounttable"
+	"satld/internal/host/zfs"
 )
 
 // Dir is a state directory, which need not exist, and where it was when Find returned.

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/command"
-	"satld/internal/mounttable"
+	"satld/internal/host/command"
+	"satld/internal/host/mounttable"
 	"satld/test/fakefreebsd"
 	"satld/test/nettest"
 	"satld/test/testutil"

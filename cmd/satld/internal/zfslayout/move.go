@@ -13,10 +13,10 @@ import (
 
 	"github.com/docker/go-units"
 
-	"satld/internal/atomicfile"
-	"satld/internal/bsdsys"
-	"satld/internal/fstree"
-	"satld/internal/mounttable"
+	"satld/internal/host/atomicfile"
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/fstree"
+	"satld/internal/host/mounttable"
 )
 
 // A move copies the directory to a dataset that is mounted beside it, renames the original, and mounts the dataset

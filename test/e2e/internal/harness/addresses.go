@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"satld/internal/resolvconf"
+	"satld/internal/host/resolvconf"
 )
 
 // DropAddr takes a node's address and default route away. A daemon that starts now has booted before DHCP answers.

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/bsdsys"
+	"satld/internal/host/bsdsys"
 	"satld/test/testutil"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/peers"
-	"satld/internal/storepeek"
+	"satld/internal/store/storepeek"
 	"satld/test/internal/promise"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"satld/internal/sockets"
+	"satld/internal/host/sockets"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"
 	"satld/traffic"

@@ -10,9 +10,9 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
-	"satld/internal/diskspace"
-	"satld/internal/loop"
-	"satld/internal/storepeek"
+	"satld/internal/model/diskspace"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/loop"
 	"satld/test/internal/promise"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"

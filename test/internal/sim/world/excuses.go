@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/test/internal/promise"
 	"satld/test/internal/schedule"
 )

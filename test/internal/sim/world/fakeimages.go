@@ -17,7 +17,7 @@ import (
 	"satld/api"
 	"satld/executor"
 	"satld/image"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/test/internal/schedule"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/test/internal/operator"
 	"satld/test/internal/schedule"
 )

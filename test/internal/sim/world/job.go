@@ -9,8 +9,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/stopmark"
-	"satld/internal/storepeek"
+	"satld/internal/model/stopmark"
+	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 	"satld/test/internal/operator"
 	"satld/test/internal/schedule"

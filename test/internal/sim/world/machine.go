@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"satld/cluster/peers"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/network"
 	"satld/test/internal/promise"
 	"satld/test/internal/schedule"

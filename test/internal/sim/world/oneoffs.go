@@ -15,8 +15,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/oneoff"
-	"satld/internal/storepeek"
+	"satld/internal/model/oneoff"
+	"satld/internal/store/storepeek"
 	"satld/test/internal/operator"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"

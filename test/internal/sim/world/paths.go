@@ -6,7 +6,7 @@ import (
 	"context"
 	"slices"
 
-	"satld/internal/datapath"
+	"satld/internal/model/datapath"
 	"satld/network"
 	"satld/test/internal/schedule"
 )

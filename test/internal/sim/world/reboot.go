@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"satld/internal/loop"
-	"satld/internal/shutdown"
+	"satld/internal/model/shutdown"
+	"satld/internal/util/loop"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/reason"
-	"satld/internal/storepeek"
+	"satld/internal/model/reason"
+	"satld/internal/store/storepeek"
 	"satld/test/internal/operator"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"

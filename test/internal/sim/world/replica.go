@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"satld/internal/replica"
+	"satld/internal/model/replica"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"
 )

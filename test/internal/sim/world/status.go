@@ -10,7 +10,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"satld/api/satl"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/orchestrator"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"

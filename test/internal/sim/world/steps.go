@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/test/internal/operator"
 	"satld/test/internal/promise"
 	"satld/test/internal/schedule"

@@ -11,7 +11,7 @@ import (
 
 	"satld/api/satl"
 	"satld/healthcheck/probe"
-	"satld/internal/loop"
+	"satld/internal/util/loop"
 	"satld/test/internal/operator"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"

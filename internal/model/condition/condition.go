@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package condition has the one value that says whether a task serves, and why not. The task's node
+// derives it from the container's record, and the managers find it in the task's status (Of). Text is only for people.
+//
+// pick.go has every rule that keeps traffic from a task. Each node applies them with Pick to its own tasks and
+// to those that others report.
+package condition
+
+import (
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/liveness"
+	"satld/internal/model/restart"
+)
+
+// Condition is what a node knows about a task. The zero value is that of a task that serves. Stores hold
+// it as JSON, so names and numbers never change. It has no output of probes.
+type Condition struct {
+	Health    Verdict `json:",omitzero"` // of its first or only probe
+	Readiness Verdict `json:",omitzero"` // of a readiness probe beside that
+	Holds     Hold    `json:",omitzero"`
+	Stop      Stage   `json:",omitzero"`
+	Cause     Cause   `json:",omitzero"`
+
+	Outage     Outage        `json:",omitzero"` // that excuses its failures
+	Streak     bool          `json:",omitzero"` // it is a canary whose last probe has failed, even below the threshold
+	StartLimit time.Duration `json:",omitzero"` // for its first pass, if its image allows more than its spec
+	Waited     time.Duration `json:",omitzero"` // for its image, when the cause GettingImage was reported
+	Restarts   restart.Tally `json:",omitzero"` // by its node, while there was no leader
+	Ports      *Ports        `json:",omitzero"` // nil unless published ones are closed
+	FileLimit  uint64        `json:",omitzero"` // of open files, while a process of it has no more
+	App        App           `json:",omitzero"`
+	Overload   Overload      `json:",omitzero"` // an ended task keeps it if it was stopped for its health
+	Stalled    bool          `json:",omitzero"` // it is unhealthy, its probes time out, and none passes late
+	NodeShort  bool          `json:",omitzero"` // its processes were killed because its node was short of memory, and not at its own limit
+	Starved    bool          `json:",omitzero"` // its probes are slow, and other work on its node keeps it or satld from the CPUs
+	Waived     bool          `json:",omitzero"` // it runs without the HEALTHCHECK of its image, which has never passed in its service
+
+	// PID is that of a stack's task which runs but has yet to pass its probe. Other services may wait only for its start.
+	PID int `json:",omitzero"`
+
+	// NoListener means that a task with the preset has no socket on which clients could reach it. False may mean unknown.
+	NoListener bool `json:",omitzero"`
+
+	// These are only set with the preset, from the task's first pass until its rollout has proven it.
+	Unconfirmed bool          `json:",omitzero"` // a probe has passed only once, or has failed since its last pass
+	Ran         time.Duration `json:",omitzero"` // until its process ended
+
+	// These only give notes in the service's status.
+	Redirect int  `json:",omitzero"` // the HTTP status of a redirect on which a probe passes
+	OOMKill  bool `json:",omitzero"` // the kernel has killed one of its processes for memory
+	Unprobed bool `json:",omitzero"` // it would inherit a HEALTHCHECK, but its image has none
+	Pinned   bool `json:",omitzero"` // since its service has grown, its clients have kept their connections and opened no other
+}
+
+// Verdict is what a probe says about a task's traffic.
+type Verdict int
+
+// The verdicts.
+const (
+	Passing     Verdict = iota // or there is no such probe
+	Pending                    // it has yet to pass
+	Failing                    // until it passes again
+	Replaceable                // until it passes again, or is stopped for its health
+)
+
+// Hold is a set of reasons to keep traffic from a task, whatever its probes say.
+type Hold int
+
+// The holds.
+const (
+	Canary      Hold = 1 << iota // until it is promoted
+	TaskUnready                  // set by an operator
+	NodeUnready                  // likewise
+	Paused
+)
+
+// Stage is how far the stop of a task has come.
+type Stage int
+
+// The stages.
+const (
+	Live       Stage = iota // it was not told to stop
+	Draining                // it is in no pool, but its own address still leads to it
+	HandedOver              // its address leads to the other tasks of its service
+	Ended
+	Restarting // it has ended, and its node starts it again unless a leader returns first
+)
+
+// Cause is why a task has ended, or what else is wrong with it.
+type Cause int
+
+// The causes.
+const (
+	NoCause          Cause = iota
+	Exited                 // its process has failed
+	OutOfMemory            // the kernel has killed it
+	Unhealthy              // it was stopped for its health
+	MachineRestarted       // which is not its failure
+	Evicted                // by the constraint enforcer of an earlier release
+	GettingImage           // it is PREPARING, and still receives its image
+	LimitsRefused          // it runs, and keeps its old limits
+)
+
+// Overload is how a task's probe has failed lately, although it has also passed, late or now and then.
+type Overload int
+
+// The overloads.
+const (
+	NoOverload Overload = iota
+	ProbeTimesOut
+	ProbeCannotRun
+)
+
+// App is what the health of a task's application on its node means for the task. The texts name rules, and
+// quote nothing that the application has written.
+type App struct {
+	FileProblem string `json:",omitempty"` // what is wrong with the application's status file, if this task keeps it
+	Unhealthy   string `json:",omitempty"` // why the application is, if the task's service follows its health
+}
+
+// Avoided reports whether tasks on other nodes should get the task's traffic.
+func (a App) Avoided() bool { return a.Unhealthy != "" }
+
+// Outage is a required service that excuses the failures of a task.
+type Outage struct {
+	Service string // "" if there is none
+	Over    bool   `json:",omitempty"` // it has served again for less than healthcheck.RequiredGrace
+}
+
+// Passed reports whether the task has passed all its probes once, so that it could get traffic.
+func (c Condition) Passed() bool { return c.Health != Pending && c.Readiness != Pending }
+
+// Unhealthy reports whether a probe has withdrawn the task.
+func (c Condition) Unhealthy() bool { return c.Health >= Failing || c.Readiness >= Failing }
+
+// Excused reports whether the task fails, or has failed, while a service that it requires is down.
+func (c Condition) Excused() bool { return c.Outage.Service != "" }
+
+// DockerState returns the state in which Docker's clients see a task of this condition. Proxies such as
+// Traefik route to every running task, so one that gets no traffic is not running. But if its service has
+// no task that serves, an unhealthy or silent one is: a proxy would learn of its return only with its next poll.
+func (c Condition) DockerState(t *api.Task, served bool) api.TaskState {
+	switch traffic := c.Traffic(); {
+	case t.Status.State != api.TaskStateRunning:
+		return t.Status.State
+	case c.Holds&Canary != 0:
+		return api.TaskStateReady
+	case t.DesiredState > api.TaskStateRunning, traffic == Serves && !liveness.Absent(t), traffic <= Fallback && !served:
+		return api.TaskStateRunning
+	}
+	return api.TaskStateStarting
+}

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package progress
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/api/satl"
+	"satld/internal/model/depends"
+	"satld/internal/model/rolloutstate"
+)
+
+// Service follows a service from one Sight to the next.
+type Service struct {
+	Name string
+	Outcome
+	Seen    Sight
+	Problem *satl.Problem // the last one
+
+	steadySince time.Time
+}
+
+// Pending reports whether the service has no result yet.
+func (s *Service) Pending() bool { return s.Result == satl.ResultPending }
+
+// Meets reports whether others that wait for a condition of the service may go on.
+func (s *Service) Meets(c depends.Condition) bool {
+	switch {
+	case s.Result.Succeeded():
+		return true
+	case s.Result == satl.ResultFailed:
+		return false
+	case c == depends.Started:
+		return s.Seen.Started()
+	}
+	return c == depends.Healthy && s.Seen.Healthy()
+}
+
+// Judge adds the tasks to Seen, and renews the outcome. list returns all tasks of the service, or those that are up to date.
+func (s *Service) Judge(list func(upToDate bool) ([]swarm.Task, error)) (err error) {
+	state := UpdateOf(&s.Seen.Service).State
+	mayBeRefused := s.Seen.Service.JobStatus != nil || state == swarm.UpdateStateRollbackCompleted
+	s.Seen.Tasks, err = list(!mayBeRefused)
+	switch {
+	case errdefs.IsConflict(err) && state == swarm.UpdateStateRollbackStarted: // it has just ended
+		return nil
+	case errdefs.IsConflict(err): // it will never converge
+		s.Outcome = Outcome{Result: satl.ResultFailed, Text: strings.TrimPrefix(err.Error(), "Error response from daemon: "), Raw: true}
+		return nil
+	case err != nil:
+		return err
+	}
+	if s.Steady {
+		s.Seen.SteadyFor = time.Since(s.steadySince)
+	} else {
+		s.steadySince = time.Now()
+	}
+	s.Outcome = s.Seen.judge()
+	return nil
+}
+
+// FailBlocked ends the wait for a service that only waits for a failed dependency, and for a dependency that is
+// retried without end although it has paused the service's update.
+func (s *Service) FailBlocked(dependency *Service) {
+	job := dependency.Seen.Service.JobStatus != nil
+	dead := dependency.Result == satl.ResultFailed && (job || dependency.Seen.servesNothing())
+	if dead && s.Pending() && s.Seen.Waits() {
+		s.Outcome = Outcome{Result: satl.ResultFailed, Text: "it waits for " + dependency.Name, Whole: true}
+		return
+	}
+	retried := job && RestartCondition(dependency.Seen.Service) != swarm.RestartPolicyConditionNone // or else it is about to give up
+	failing := dependency.Pending() && dependency.Problem != nil
+	paused := s.Result == satl.ResultFailed && PhaseOf(&s.Seen.Service) == rolloutstate.PausedByJob
+	if retried && failing && paused {
+		dependency.Outcome = Outcome{Result: satl.ResultFailed, Text: "it keeps failing"}
+	}
+}
+
+func (s Sight) servesNothing() bool { return s.Diagnosis != nil && s.Diagnosis.Serving == 0 }
+
+// Waits reports whether the start order holds back all tasks.
+func (s Sight) Waits() bool {
+	return s.servesNothing() && s.Diagnosis.Problem != nil && s.Diagnosis.Problem.Kind == satl.Waiting
+}
+
+// Started reports whether a process of the deployed version runs, or has ended since the deploy.
+func (s Sight) Started() bool {
+	return slices.ContainsFunc(s.Tasks, func(t swarm.Task) bool {
+		switch t.Status.State {
+		case swarm.TaskStateStarting, swarm.TaskStateRunning:
+			wanted := t.DesiredState == swarm.TaskStateRunning || t.DesiredState == swarm.TaskStateComplete
+			hasProcess := t.Status.State == swarm.TaskStateRunning || cmp.Or(t.Status.ContainerStatus, &swarm.ContainerStatus{}).PID != 0
+			return wanted && hasProcess
+		case swarm.TaskStateComplete, swarm.TaskStateFailed:
+			return t.Status.Timestamp.After(s.Now.Add(-s.Waited))
+		}
+		return false
+	})
+}
+
+// Healthy reports whether a task of the deployed version serves, and no rollout is about to stop another.
+func (s Sight) Healthy() bool {
+	if s.Service.JobStatus != nil || s.RolledBack() {
+		return false
+	}
+	tasks, desired := s.Slots()
+	serving := uint64(len(runningOf(tasks)))
+	switch UpdateOf(&s.Service).State {
+	case "", swarm.UpdateStateCompleted, swarm.UpdateStateRollbackCompleted:
+		return serving > 0
+	}
+	return serving >= max(desired, 1)
+}
+
+// Stuck reports whether the service is broken by a problem of its own. It may still recover.
+func (s Sight) Stuck() bool {
+	if s.Waited < Patience || s.Diagnosis == nil {
+		return false
+	}
+	firstTry := slices.ContainsFunc(s.Tasks, comesUp) && !slices.ContainsFunc(s.Tasks, failed) // a slow start counts as down too
+	return s.Diagnosis.State.Broken() && !s.Waits() && !firstTry
+}
+
+// comesUp reports whether a node is about to start a task, or probes it for the first time.
+func comesUp(t swarm.Task) bool {
+	return t.Status.State == swarm.TaskStatePreparing || t.Status.State == swarm.TaskStateReady || t.Status.State == swarm.TaskStateStarting
+}
+
+// ProblemSince returns what keeps a service from converging, or has since a time, or nil.
+func ProblemSince(d satl.Diagnosis, since time.Time) *satl.Problem {
+	if !HasOwnProblem(d) && d.LastFailure != nil && d.LastFailure.At.After(since) {
+		return d.LastFailure
+	}
+	return d.Problem
+}
+
+// HasOwnProblem reports whether a service is broken, and its problem is more than the consequence of another.
+func HasOwnProblem(d satl.Diagnosis) bool {
+	return d.Problem != nil && d.State.Broken() && d.Problem.Kind != satl.Waiting && d.Problem.Kind != satl.RolloutPaused
+}

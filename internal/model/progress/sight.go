@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package progress judges how far the services of a deploy have come. The leader acts on that, and the client shows it.
+//
+// Rules: docs/reference/compose.md.
+package progress
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/api/satl"
+	"satld/internal/model/preset"
+	"satld/internal/model/rolloutstate"
+)
+
+// defaultMonitor is the monitor time of a service without one.
+const defaultMonitor = 5 * time.Second
+
+// portWait is how long a deploy lets a task run before it must listen on a published port. The status reports a
+// closed port much earlier, but without a probe nothing tells a wrong port from a slow start.
+const portWait = 10 * time.Minute
+
+// DrainLimit is how long a rollback keeps added services for the stopping tasks that may use them. Those of a lost node never end.
+const DrainLimit = time.Minute
+
+// Patience is how long a service may show what is normal during a start, or is left of its earlier version.
+const Patience = 10 * time.Second
+
+// Outcome is the state of a service's deploy. Its text changes only if that state does.
+type Outcome struct {
+	Result satl.DeployResult
+	Text   string
+	Steady bool // all tasks serve, though perhaps not for long enough
+	Whole  bool // the text is the whole cause of a failure, whatever problem the service has
+	Raw    bool // the text is an error of the daemon, which a diagnosis says better
+}
+
+// Sight is what a deploy sees of one of its services.
+type Sight struct {
+	Before    *swarm.Service // nil if it is new
+	Service   swarm.Service
+	Tasks     []swarm.Task    // of its current spec
+	Diagnosis *satl.Diagnosis // nil with an older daemon
+	Now       time.Time       // the daemon's clock; zero without a diagnosis
+	Waited    time.Duration   // since the deploy began to write it
+	SteadyFor time.Duration   // how long all outcomes have been steady
+	ToEnd     bool            // it must complete
+	Restores  bool            // the deploy is a rollback itself
+}
+
+// UpdateOf returns the status of a service's update, or an empty one. s may be nil.
+func UpdateOf(s *swarm.Service) swarm.UpdateStatus {
+	if s == nil || s.UpdateStatus == nil {
+		return swarm.UpdateStatus{}
+	}
+	return *s.UpdateStatus
+}
+
+// PhaseOf returns the phase of a service's rollout.
+func PhaseOf(s *swarm.Service) rolloutstate.Phase {
+	if s.UpdateStatus == nil {
+		return rolloutstate.NotBegun
+	}
+	return rolloutstate.Parse(string(s.UpdateStatus.State), s.UpdateStatus.Message).Phase
+}
+
+func rollsBack(u swarm.UpdateStatus) bool {
+	return u.State == swarm.UpdateStateRollbackStarted || u.State == swarm.UpdateStateRollbackPaused || u.State == swarm.UpdateStateRollbackCompleted
+}
+
+// RolledBack reports whether a rollback has begun since the deploy did. An unchanged service keeps the status of an earlier one.
+func (s Sight) RolledBack() bool {
+	if s.Restores {
+		return false
+	}
+	now, before := UpdateOf(&s.Service), UpdateOf(s.Before)
+	return rollsBack(now) && (!rollsBack(before) || !timeOf(now.StartedAt).Equal(timeOf(before.StartedAt)))
+}
+
+func timeOf(t *time.Time) time.Time { return *cmp.Or(t, &time.Time{}) }
+
+// judge decides whether the deploy of a service has succeeded, has failed, or goes on.
+func (s Sight) judge() Outcome {
+	if s.Service.JobStatus != nil {
+		return s.judgeJob()
+	}
+	u, restart := UpdateOf(&s.Service), RestartCondition(s.Service)
+	tasks, desired := s.Slots()
+	switch {
+	case s.RolledBack() && u.State == swarm.UpdateStateRollbackStarted: // the next step of a pipeline should find the old version
+		return Outcome{Result: satl.ResultPending, Text: "rolling back"}
+	case s.RolledBack() && u.State == swarm.UpdateStateRollbackCompleted:
+		return Outcome{Result: satl.ResultFailed, Text: "rolled back"}
+	case restart != swarm.RestartPolicyConditionAny && !s.RolledBack() && Completed(tasks, &desired):
+		return Outcome{Result: satl.ResultCompleted, Text: count(desired, desired)}
+	case u.State == swarm.UpdateStateRollbackPaused:
+		return Outcome{Result: satl.ResultFailed, Text: "rollback paused"}
+	case u.State == swarm.UpdateStatePaused && PhaseOf(&s.Service) != rolloutstate.AwaitingPromotion:
+		return Outcome{Result: satl.ResultFailed, Text: "update paused"}
+	case u.State == swarm.UpdateStatePaused && (s.Diagnosis == nil || s.Diagnosis.Canaries == nil || s.Diagnosis.Canaries.Healthy >= s.Diagnosis.Canaries.Wanted):
+		return Outcome{Result: satl.ResultHolding, Text: u.Message}
+	}
+	running := runningOf(tasks)
+	n := min(uint64(len(running)), desired)
+	progress := Outcome{Result: satl.ResultPending, Text: count(n, desired) + " running"}
+	if u.State != "" && u.State != swarm.UpdateStateCompleted && u.State != swarm.UpdateStateRollbackCompleted {
+		progress.Text = u.Message + "; new: " + progress.Text
+		return progress
+	}
+	if slot, why := Exhausted(tasks, &desired, restart == swarm.RestartPolicyConditionNone); slot > 0 && !s.awaitsRetry() {
+		return Outcome{Result: satl.ResultFailed, Text: why, Raw: true}
+	}
+	switch d := s.Diagnosis; {
+	case d == nil || d.Problem == nil:
+	case s.acceptedWorker(d.Problem):
+		return Outcome{Result: satl.ResultServing, Text: count(n, desired) + ", restarted after exit code 0"}
+	case d.State.Broken() && restart == swarm.RestartPolicyConditionAny && s.keepsCompleting():
+		return Outcome{Result: satl.ResultFailed, Text: "it does not keep running"}
+	case d.Problem.Kind == satl.PortClosed && d.Serving < d.Desired:
+		mayStillOpen := n < desired || s.startedWithin(portWait, running)
+		if d.State.Broken() && !mayStillOpen {
+			return Outcome{Result: satl.ResultFailed, Text: d.Problem.Cause, Raw: true}
+		}
+		progress.Text += ", waiting for a published port to open"
+		return progress
+	}
+	mustEnd := s.ToEnd && desired > 0
+	if progress.Steady = n == desired && !mustEnd && s.serves(); progress.Steady && s.proven(running) {
+		return Outcome{Result: satl.ResultServing, Text: count(n, desired), Steady: true}
+	}
+	return progress
+}
+
+// startedWithin reports whether any of the running tasks has run for less than d.
+func (s Sight) startedWithin(d time.Duration, running []swarm.Task) bool {
+	return slices.ContainsFunc(running, func(t swarm.Task) bool { return s.Now.Sub(t.Status.Timestamp) < d })
+}
+
+// acceptedWorker reports whether a problem is only the exit with 0 of a worker whose update has completed with the preset.
+// That update takes long enough for its first tasks to exit several times.
+func (s Sight) acceptedWorker(p *satl.Problem) bool {
+	accepted := UpdateOf(&s.Service).State == swarm.UpdateStateCompleted && preset.Filled(s.Service.Spec.Labels, preset.FailureAction)
+	if !accepted || p.Kind != satl.Exits || RestartCondition(s.Service) != swarm.RestartPolicyConditionAny {
+		return false
+	}
+	return s.hasExited() && !slices.ContainsFunc(s.Tasks, failed)
+}
+
+// hasExited reports whether any task has exited with 0.
+func (s Sight) hasExited() bool {
+	return slices.ContainsFunc(s.Tasks, func(t swarm.Task) bool { return t.Status.State == swarm.TaskStateComplete })
+}
+
+// keepsCompleting reports whether the tasks of a slot have exited with code 0 several times during the deploy, as a
+// migration does that is restarted.
+func (s Sight) keepsCompleting() bool {
+	const several = 3
+	runs := map[int]int{}
+	for _, t := range s.Tasks {
+		if t.Status.State == swarm.TaskStateComplete && t.Status.Timestamp.After(s.Now.Add(-s.Waited)) && t.Slot > 0 {
+			if runs[t.Slot]++; runs[t.Slot] == several {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// awaitsRetry reports whether all tasks are from before the deploy, which gives those that have failed another try.
+func (s Sight) awaitsRetry() bool {
+	return s.Waited < Patience && !slices.ContainsFunc(s.Tasks, func(t swarm.Task) bool { return t.CreatedAt.After(s.Now.Add(-s.Waited)) })
+}
+
+// RestartCondition returns when the tasks of a service are restarted.
+func RestartCondition(s swarm.Service) swarm.RestartPolicyCondition {
+	return cmp.Or(cmp.Or(s.Spec.TaskTemplate.RestartPolicy, &swarm.RestartPolicy{}).Condition, swarm.RestartPolicyConditionAny)
+}
+
+func count(n, of uint64) string { return fmt.Sprintf("%d/%d tasks", n, of) }
+
+// Slots returns the tasks, with a slot for each node of a global service, and how many slots there should be.
+func (s Sight) Slots() (tasks []swarm.Task, desired uint64) {
+	if r := s.Service.Spec.Mode.Replicated; r != nil {
+		return s.Tasks, *cmp.Or(r.Replicas, new(uint64))
+	}
+	slots := map[string]int{}
+	for _, t := range s.Tasks {
+		slots[t.NodeID] = cmp.Or(slots[t.NodeID], len(slots)+1)
+		t.Slot = slots[t.NodeID]
+		tasks = append(tasks, t)
+	}
+	desired = max(uint64(len(slots)), 1)
+	switch d := s.Diagnosis; {
+	case d == nil, d.Desired == 0 && Completed(tasks, new(uint64)):
+		return tasks, desired
+	case UpdateOf(&s.Service).CompletedAt != nil: // the rollout has left out paused nodes
+		return tasks, min(desired, d.Desired)
+	default:
+		return tasks, d.Desired
+	}
+}
+
+// serves reports whether the diagnosis has nothing against the new version. A lost node, a task that an
+// operator has withdrawn, an application's status file, overload, and one closed port among several are no reasons to wait.
+func (s Sight) serves() bool {
+	d := s.Diagnosis
+	return d == nil || !d.State.Broken() || d.State == satl.Degraded && d.Problem != nil &&
+		slices.Contains([]satl.ProblemKind{satl.NodeLost, satl.Withdrawn, satl.PortClosed, satl.PortTaken, satl.AppUnhealthy, satl.Overloaded}, d.Problem.Kind)
+}
+
+// proven reports whether tasks have run for the monitor time, or a rollout has accepted them. Without a probe,
+// a program that crashes also runs for a moment.
+func (s Sight) proven(running []swarm.Task) bool {
+	monitor := cmp.Or(cmp.Or(s.Service.Spec.UpdateConfig, &swarm.UpdateConfig{}).Monitor, defaultMonitor)
+	if s.hasExited() && preset.Filled(s.Service.Spec.Labels, preset.UpdateMonitor) {
+		monitor = defaultMonitor // a worker that exits by design may never run for the preset's time
+	}
+	if s.SteadyFor >= monitor {
+		return true
+	}
+	if len(running) == 0 {
+		return s.Service.Spec.Mode.Global == nil // its tasks may not exist yet
+	}
+	return !slices.ContainsFunc(running, func(t swarm.Task) bool {
+		return t.Status.Timestamp.After(timeOf(UpdateOf(&s.Service).CompletedAt)) && t.Status.Timestamp.Add(monitor).After(s.Now)
+	})
+}
+
+func runningOf(tasks []swarm.Task) []swarm.Task {
+	return slices.DeleteFunc(slices.Clone(tasks), func(t swarm.Task) bool {
+		return t.Status.State != swarm.TaskStateRunning || t.DesiredState != swarm.TaskStateRunning
+	})
+}

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package revision
+
+import (
+	"testing"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/depends"
+	"satld/internal/model/preset"
+)
+
+func TestNotesOfComposeMakeNoRevision(t *testing.T) {
+	before := &api.ServiceSpec{Annotations: api.Annotations{Labels: map[string]string{LabelStackImage: "app"}}}
+	after := before.Copy()
+	after.Annotations.Labels[preset.LabelFilled] = preset.ComposeTimes
+	after.Annotations.Labels[depends.LabelCompose] = depends.AsMigration("db:service_started:false")
+	if changes := Changes(before, after); !Same(before, after) || len(changes) > 0 {
+		t.Errorf("a new revision, with the changes %q", changes)
+	}
+}

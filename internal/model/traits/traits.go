@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package traits describes a service: which data a replica has, what it holds exclusively, whether it runs once, and
+// whether two of its tasks may overlap. Describe draws these conclusions, and all other code only reads them. It needs
+// neither the store nor a leader, so clients and nodes call it too.
+//
+// Rules: docs/reference/volumes.md.
+package traits
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/preset"
+	"satld/internal/model/replica"
+	"satld/internal/model/taskopts"
+)
+
+// Description is what follows from a service's spec, and from what nodes have seen.
+type Description struct {
+	Data     []Data
+	Scratch  []string // the targets of unnamed volumes without data
+	Keeps    bool     // these become data once a task changes them
+	Holds    []Hold   // the reasons for Overlap
+	Overlap  Overlap
+	Order    Order
+	Lifetime Lifetime
+	Single   bool // it has at most one replica
+	Members  bool // each replica has data of its own, so they may be one replicated database
+	Recovers bool // the preset gives its start the time of a database
+	// NoClients means that the preset stops a single replica first because nothing can connect to it. An overlap would
+	// save no request, and would run a bot or a scheduler twice.
+	NoClients bool
+}
+
+// Hold is something that two tasks cannot safely have at the same time.
+type Hold struct {
+	Kind HoldKind
+	Name string // for people
+}
+
+// HoldKind is the kind of a Hold.
+type HoldKind int
+
+// The kinds of holds.
+const (
+	WritesVolume HoldKind = iota
+	WritesUnnamed
+	WritesPath // in doubt it is data: a single file may be a database
+	HostPort
+	HostNetwork
+	Device    // many take one user
+	NodeLimit // there may be no room for one more replica
+)
+
+// Overlap says whether a task and its successor can safely run at the same time.
+type Overlap int
+
+// The values of Overlap, from the least to the most restricted.
+const (
+	Freely Overlap = iota
+	OnOtherNodes
+	Never
+)
+
+// Order says whether an update lets them overlap, and who has decided that.
+type Order int
+
+// The orders.
+const (
+	UnknownOrder Order = iota // a task does not carry it
+	StopFirst
+	PresetStartFirst
+	ChosenStartFirst // by the user, also with canaries; it overrules Overlap
+)
+
+// Lifetime says whether tasks are meant to end, and why.
+type Lifetime int
+
+// The lifetimes.
+const (
+	Lasting        Lifetime = iota
+	Job                     // by its mode
+	NeverRestarted          // by its restart policy
+	HasCompleted            // a task has exited with 0, which its policy accepts
+)
+
+// Describe returns the description of a service. It is a pure function.
+func Describe(spec Spec, seen Seen) Description {
+	d := Description{Data: dataOf(spec, seen), Lifetime: lifetimeOf(spec, seen), Single: !spec.Several}
+	d.Scratch, d.Keeps = scratchOf(spec, seen), replica.In(spec.Labels) != ""
+	hold := func(kind HoldKind, name string, overlap Overlap) {
+		d.Holds, d.Overlap = append(d.Holds, Hold{kind, name}), max(d.Overlap, overlap)
+	}
+	for _, data := range d.Data {
+		switch {
+		case !data.Exclusive():
+		case data.Kind == Volume:
+			hold(WritesVolume, data.String(), Never)
+		case data.Kind == Unnamed:
+			hold(WritesUnnamed, data.String(), Never)
+		case data.Place == OnNode:
+			hold(WritesPath, data.String(), Never)
+		default:
+			hold(WritesPath, data.String(), OnOtherNodes)
+		}
+	}
+	if spec.HostPort != 0 { // no other node may have it free
+		hold(HostPort, strconv.FormatUint(uint64(spec.HostPort), 10), Never)
+	}
+	if seen.HostNetwork {
+		hold(HostNetwork, "", OnOtherNodes)
+	}
+	if options, _ := taskopts.Of(spec.ContainerLabels); len(options.Devices) > 0 { // the API refuses invalid ones
+		hold(Device, options.Devices[0].PathOnHost, OnOtherNodes)
+	}
+	if spec.PerNode > 0 {
+		hold(NodeLimit, strconv.FormatUint(spec.PerNode, 10), OnOtherNodes)
+	}
+	d.Order, d.Recovers = d.orderOf(spec), preset.Filled(spec.Labels, preset.Recovery)
+	if d.Order == PresetStartFirst && d.Single && seen.NoListener {
+		d.Order, d.NoClients = StopFirst, true
+	}
+	d.Members = d.hasMembers(spec)
+	return d
+}
+
+func (d Description) orderOf(spec Spec) Order {
+	switch {
+	case spec.StartFirst == nil:
+		return UnknownOrder
+	case spec.Labels[LabelCanaries] != "":
+		return ChosenStartFirst
+	case !*spec.StartFirst:
+		return StopFirst
+	case !preset.Filled(spec.Labels, preset.UpdateOrder):
+		return ChosenStartFirst
+	case d.MustStopFirst():
+		return StopFirst
+	}
+	return PresetStartFirst
+}
+
+func lifetimeOf(spec Spec, seen Seen) Lifetime {
+	switch {
+	case spec.Job:
+		return Job
+	case spec.Restart == nil, spec.Restart.Condition == api.RestartOnAny:
+		return Lasting
+	case spec.Restart.Condition == api.RestartOnNone:
+		return NeverRestarted
+	case seen.Completed:
+		return HasCompleted
+	}
+	return Lasting
+}
+
+// Held returns the first hold of one of the kinds.
+func (d Description) Held(kinds ...HoldKind) (Hold, bool) {
+	return first(d.Holds, func(h Hold) bool { return slices.Contains(kinds, h.Kind) })
+}
+
+// Has reports whether there is a hold of a kind.
+func (d Description) Has(kind HoldKind) bool {
+	_, held := d.Held(kind)
+	return held
+}
+
+// Written returns the first data that has room for one writer only.
+func (d Description) Written() (Data, bool) { return first(d.Data, Data.Exclusive) }
+
+// Anchor returns the first data that keeps a task on its node.
+func (d Description) Anchor() (Data, bool) {
+	return first(d.Data, func(data Data) bool { return data.Place == OnNode })
+}
+
+// Pinned reports whether there is an Anchor.
+func (d Description) Pinned() bool {
+	_, pinned := d.Anchor()
+	return pinned
+}
+
+// Roams reports whether a task writes to a volume that its successor can mount on another node.
+func (d Description) Roams() bool { return d.Has(WritesVolume) && !d.Pinned() }
+
+// Stores reports whether a task looks like a database: it writes to more than single files, wherever they are.
+func (d Description) Stores() bool {
+	return slices.ContainsFunc(d.Data, func(data Data) bool { return data.Writable() && data.Kind != File })
+}
+
+// AllowsStandIn reports whether a successor may start on any node while the task runs.
+func (d Description) AllowsStandIn() bool { return d.Overlap != Never && !d.Pinned() }
+
+// MustStopFirst reports whether a task has data that the order in its spec knows nothing of.
+func (d Description) MustStopFirst() bool { return d.Has(WritesUnnamed) }
+
+// RunsOnce reports whether tasks are meant to end.
+func (d Description) RunsOnce() bool { return d.Lifetime != Lasting }
+
+// KeepsReplica reports whether the service can have a replica.ID.
+func (d Description) KeepsReplica() bool { return d.Lifetime != Job && d.Order != ChosenStartFirst }
+
+func first[T any](all []T, fits func(T) bool) (found T, ok bool) {
+	if i := slices.IndexFunc(all, fits); i >= 0 {
+		return all[i], true
+	}
+	return found, false
+}
