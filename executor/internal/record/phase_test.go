@@ -42,7 +42,7 @@ func TestPhases(t *testing.T) {
 
 // The diagram of a task's life has exactly the changes of phase that the code allows.
 func TestDiagramMatchesPhases(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/architecture.md")
+	page, err := os.ReadFile("../../../docs/internals/tasks.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -235,7 +235,7 @@ func TestPickProperties(t *testing.T) {
 }
 
 func TestDocsListTheReasons(t *testing.T) {
-	for _, name := range []string{"../../../docs/architecture.md", "../../../docs/reference/health/traffic.md"} {
+	for _, name := range []string{"../../../docs/internals/tasks.md", "../../../docs/reference/health/traffic.md"} {
 		page, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

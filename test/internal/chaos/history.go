@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
 // Package chaos records what clients and processes see while a schedule is played on real daemons, and
-// judges that by the rules of docs/architecture.md. TestChaos in test/e2e/cluster is the player.
+// judges that by the rules of docs/internals/invariants.md. TestChaos in test/e2e/cluster is the player.
 package chaos
 
 import (

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
 // Package world plays a schedule on a simulated cluster, and judges it by the rules of
-// docs/architecture.md. It needs a virtual clock, and leaves its goroutines running: see package sim.
+// docs/internals/invariants.md. It needs a virtual clock, and leaves its goroutines running: see package sim.
 //
 // Each machine runs the daemon's own parts, from the API to the traffic table. The runtime, images,
 // networks, packet filter, the sockets of probes and the links between nodes are fakes. The rules look
