@@ -189,6 +189,29 @@ func TestClientImportsNoDaemon(t *testing.T) {
 	})
 }
 
+// The model and what it imports only compute.
+func TestModelStaysOffTheHost(t *testing.T) {
+	pure := regexp.MustCompile(`^(internal/(model|store|util)|api/satl)(/|$)`)
+	system := regexp.MustCompile(`^"(os|net/http|golang.org/x/sys|github.com/moby/sys)["/]`)
+	call := regexp.MustCompile(`^(syscall\.|net\.(Dial|Listen|Lookup|Interface))`) // their types and errors are fine
+	product(t, func(path, pkg string, file *ast.File, fset *token.FileSet) {
+		if !pure.MatchString(pkg) {
+			return
+		}
+		for _, spec := range file.Imports {
+			imported, ours := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), "satld/")
+			if system.MatchString(spec.Path.Value) || ours && !pure.MatchString(imported) {
+				t.Errorf("%s imports %s, which can reach the host", path, imported)
+			}
+		}
+		for n := range ast.Preorder(file) {
+			if c, ok := n.(*ast.CallExpr); ok && call.MatchString(types.ExprString(c.Fun)) {
+				t.Errorf("%s: %s belongs in internal/host", fset.Position(c.Pos()), types.ExprString(c.Fun))
+			}
+		}
+	})
+}
+
 // New jobs of these packages get packages of their own.
 func TestPackagesStaySmall(t *testing.T) {
 	files := map[string]int{}
