@@ -36,7 +36,7 @@ func pages(t *testing.T) map[string]string {
 	return texts
 }
 
-// TestLinks reports links to files and headings that do not exist, and pages that the README does not list.
+// TestLinks reports links to files and headings that do not exist, and pages that the index does not list.
 func TestLinks(t *testing.T) {
 	link, heading, dropped := regexp.MustCompile(`\]\(([^):#]*)(#[^)]*)?\)`), regexp.MustCompile(`(?m)^#+ (.*)`), regexp.MustCompile(`[^\w -]`)
 	all, anchors := pages(t), map[string]bool{}
@@ -55,8 +55,9 @@ func TestLinks(t *testing.T) {
 				t.Errorf("%s links to %s, which does not exist", page, target+m[2])
 			}
 		}
-		if strings.HasPrefix(page, "docs/") && !strings.Contains(all["README.md"], "]("+page+")") {
-			t.Errorf("README.md does not list %s", page)
+		const index = "docs/README.md"
+		if name, ok := strings.CutPrefix(page, "docs/"); ok && page != index && !strings.Contains(all[index], "]("+name+")") {
+			t.Errorf("%s does not list %s", index, page)
 		}
 	}
 }
