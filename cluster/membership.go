@@ -197,7 +197,7 @@ func (m *membership) connect(joined bool) (err error) {
 	self, cfg, log := m.id.NodeID(), m.cfg, m.log
 	applied := rpc.AppliedIndex{Raft: m.raft, Closed: m.closed}
 	access := &rpc.Access{Sec: m.id.Sec, Store: m.store, Advertise: m.advertise}
-	m.calls = &rpc.Router{Access: access, Conns: m.conns, Remotes: m.broker.Remotes(), Quorum: m.quorum, Handlers: make(map[string]rpc.Call)}
+	m.calls = &rpc.Router{Access: access, Conns: m.conns, Sockets: cfg.Sockets, Remotes: m.broker.Remotes(), Quorum: m.quorum, Handlers: make(map[string]rpc.Call)}
 	m.managers = &knownManagers{self: self, advertise: m.advertise, record: m.record, remotes: m.broker.Remotes(), quorum: m.quorum, conns: m.conns, log: log}
 	m.traffic = peertraffic.New(peertraffic.Config{
 		Self: self, Host: cmp.Or(m.record.get().DataPath, hostOf(m.advertise)), Table: cfg.Traffic, Reports: cfg.reports, Settings: cfg.NodeHealth, Reach: cfg.Reach,

@@ -47,7 +47,7 @@ func (w Worker) Run(ctx context.Context) error {
 	defer conns.Close()
 	calls := &rpc.Router{
 		Access: &rpc.Access{Sec: w.Security, Store: empty, Advertise: addr},
-		Conns:  conns, Remotes: w.Directories, Handlers: make(map[string]rpc.Call),
+		Conns:  conns, Sockets: rpc.HostSockets{}, Remotes: w.Directories, Handlers: make(map[string]rpc.Call),
 	}
 	exchange := peertraffic.New(peertraffic.Config{
 		Self: self, Host: host, Table: w.Table, Reports: peers.NewReportSequence(swarmid.NewID()), Settings: w.Settings,

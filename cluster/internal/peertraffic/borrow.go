@@ -66,21 +66,26 @@ func (t *Exchange) borrow(ctx context.Context) error {
 // newBorrower returns a follower that reads only from other managers that are not stale.
 func (t *Exchange) newBorrower(loan *pending) *peers.Follower {
 	f, turn := t.newFollower(), 0
-	ask := f.Ask
+	around := &detour{t: t}
 	f.Ask = func(ctx context.Context, addr string, r peers.Request) (peers.Part[peers.Item], error) {
 		r.Current = true
-		return ask(ctx, addr, r)
+		if t.managerLost(addr) {
+			return around.askAnyNode(ctx, addr, r)
+		}
+		return t.askManager(ctx, addr, r)
 	}
 	f.AskPage = func(context.Context, string, string) (peers.Page, error) {
 		return peers.Page{}, peers.ErrOnlyPages // such a manager does not say whether it is stale
 	}
 	f.Select = func(except ...string) (string, error) {
-		lost, _ := t.lostManagers()
 		others := slices.DeleteFunc(slices.Sorted(slices.Values(t.Managers())), func(addr string) bool {
-			return slices.Contains(lost, addr) || slices.Contains(except, addr)
+			return slices.Contains(except, addr)
 		})
+		if direct := slices.DeleteFunc(slices.Clone(others), t.managerLost); len(direct) > 0 {
+			others = direct
+		}
 		if len(others) == 0 {
-			return "", errors.New("no other manager answers")
+			return "", errors.New("there is no other manager")
 		}
 		turn++
 		return others[turn%len(others)], nil

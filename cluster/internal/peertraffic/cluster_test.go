@@ -171,6 +171,10 @@ func (n *simulatedNode) CallManager(ctx context.Context, addr, name string, in, 
 	return n.CallNode(ctx, addr, addr, name, in, out)
 }
 
+func (n *simulatedNode) CallManagerVia(context.Context, peers.Peer, string, string, any, any) error {
+	return errors.ErrUnsupported
+}
+
 func (n *simulatedNode) CallNode(ctx context.Context, id, _, name string, in, out any) error {
 	n.sim.calls.Add(1)
 	found, _ := n.sim.nodes.Load(id)

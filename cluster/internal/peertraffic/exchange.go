@@ -51,6 +51,7 @@ var _ picker = (*traffic.Table)(nil)
 // Conns are the connections to other nodes. *rpc.Conns implements it.
 type Conns interface {
 	CallManager(ctx context.Context, addr, name string, in, out any) error
+	CallManagerVia(ctx context.Context, via peers.Peer, addr, name string, in, out any) error
 	CallNode(ctx context.Context, id, addr, name string, in, out any) error
 	KeepNodes(nodes []peers.Peer)
 }
@@ -90,6 +91,7 @@ type Exchange struct {
 
 	directory *peers.Directory // nil on a worker, which reads a manager's
 	follower  *peers.Follower  // nil on a manager
+	detour    *detour          // of the follower
 	detector  *peers.Detector
 	pending   pending
 	loan      atomic.Pointer[pending] // the changes of another manager's directory, while that is used
@@ -113,7 +115,8 @@ func New(cfg Config) *Exchange {
 	if cfg.Manager {
 		t.directory = &peers.Directory{Boot: identity.NewID()} // a cursor into the last membership's directory means nothing here
 	} else {
-		t.follower = t.newFollower()
+		t.follower, t.detour = t.newFollower(), &detour{t: t, failed: map[string]bool{}}
+		t.follower.Ask = t.detour.ask
 	}
 	return t
 }

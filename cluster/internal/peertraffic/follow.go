@@ -17,16 +17,7 @@ import (
 
 func (t *Exchange) newFollower() *peers.Follower {
 	return &peers.Follower{
-		Log: t.Log, OnChange: t.pending.add, Select: t.selectManager,
-		Ask: func(ctx context.Context, addr string, r peers.Request) (part peers.Part[peers.Item], err error) {
-			ctx, cancel := t.untilLost(ctx, addr)
-			defer cancel()
-			err = t.Conns.CallManager(ctx, addr, rpc.CallGetChanges, r, &part)
-			if status.Code(err) == codes.Unimplemented {
-				err = fmt.Errorf("%w: %w", peers.ErrOnlyPages, err)
-			}
-			return part, err
-		},
+		Log: t.Log, OnChange: t.pending.add, Select: t.selectManager, Ask: t.askManager,
 		AskPage: func(ctx context.Context, addr, known string) (page peers.Page, err error) {
 			err = t.Conns.CallManager(ctx, addr, rpc.CallGetDirectory, known, &page)
 			return page, err
@@ -34,39 +25,60 @@ func (t *Exchange) newFollower() *peers.Follower {
 	}
 }
 
+// askManager implements peers.Follower.Ask.
+func (t *Exchange) askManager(ctx context.Context, addr string, r peers.Request) (part peers.Part[peers.Item], err error) {
+	ctx, cancel := t.untilLost(ctx, func() bool { return t.managerLost(addr) })
+	defer cancel()
+	err = t.Conns.CallManager(ctx, addr, rpc.CallGetChanges, r, &part)
+	if status.Code(err) == codes.Unimplemented {
+		err = fmt.Errorf("%w: %w", peers.ErrOnlyPages, err)
+	}
+	return part, err
+}
+
 // selectManager returns the address of any manager but the given ones, if possible of one that answers.
 func (t *Exchange) selectManager(except ...string) (string, error) {
-	lost, _ := t.lostManagers()
-	manager, err := t.Remotes.Select(append(lost, except...)...)
+	manager, err := t.Remotes.Select(append(t.lostManagers(), except...)...)
 	if err != nil {
 		manager, err = t.Remotes.Select(except...)
 	}
 	return manager.Addr, err
 }
 
-// lostManagers returns the addresses of the managers that do not answer, and a channel that is closed when they may have changed.
-func (t *Exchange) lostManagers() (addrs []string, changed <-chan struct{}) {
-	page, changed := t.Applied.Get()
+// lostManagers returns the addresses of the managers that do not answer.
+func (t *Exchange) lostManagers() (addrs []string) {
 	for manager := range t.Remotes.Weights() {
-		if slices.ContainsFunc(page.Nodes, func(p peers.Peer) bool { return p.Addr == manager.Addr && t.Observer.Unreachable(p.ID) }) {
+		if t.managerLost(manager.Addr) {
 			addrs = append(addrs, manager.Addr)
 		}
 	}
-	return addrs, changed
+	return addrs
 }
 
-// untilLost returns a context that ends when a manager stops answering. A read of its directory waits for the next
+func (t *Exchange) managerLost(addr string) bool {
+	page, _ := t.Applied.Get()
+	return slices.ContainsFunc(page.Nodes, func(p peers.Peer) bool { return p.Addr == addr && t.Observer.Unreachable(p.ID) })
+}
+
+// untilLost returns a context that ends when a node stops answering. A read of a directory waits for the next
 // change, so this node would otherwise miss all changes until the connection times out.
-func (t *Exchange) untilLost(ctx context.Context, addr string) (context.Context, context.CancelFunc) {
+func (t *Exchange) untilLost(ctx context.Context, isLost func() bool) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	lost, changed := t.lostManagers()
+	_, changed := t.Applied.Get()
+	lost := isLost()
 	go func() {
 		for loop.Wait(ctx, changed, -1) {
-			before := slices.Contains(lost, addr)
-			if lost, changed = t.lostManagers(); !before && slices.Contains(lost, addr) {
+			_, changed = t.Applied.Get()
+			before := lost
+			if lost = isLost(); lost && !before {
 				cancel()
 			}
 		}
 	}()
 	return ctx, cancel
+}
+
+// lacksManager reports whether this node is a worker whose reports no manager may pass on.
+func (t *Exchange) lacksManager() bool {
+	return t.follower != nil && (!t.follower.Current() || t.detour.cutOff.Load())
 }

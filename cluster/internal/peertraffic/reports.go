@@ -23,12 +23,12 @@ func (t *Exchange) newReporter() *peers.Reporter {
 
 // needed reports whether other nodes may need to know about a task of this one.
 func (t *Exchange) needed(taskID string) bool {
-	return t.held.has(taskID) || t.follower != nil && !t.follower.Current() || t.follower == nil && t.Stale()
+	return t.held.has(taskID) || t.lacksManager() || t.follower == nil && t.Stale()
 }
 
 // peersWithoutManager implements peers.Reporter.Peers.
 func (t *Exchange) peersWithoutManager() (ids []string) {
-	if t.follower == nil || t.follower.Current() {
+	if !t.lacksManager() {
 		return nil
 	}
 	for taskID := range t.ownReport().Tasks {

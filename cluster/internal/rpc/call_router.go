@@ -25,6 +25,7 @@ const managerSilence = 3 * time.Second
 type Router struct {
 	Access   *Access
 	Conns    *Conns
+	Sockets  Sockets
 	Remotes  remotes.Remotes // the managers that this node's agent knows
 	Quorum   *Quorum         // nil on a worker
 	Handlers map[string]Call // by the call's name
@@ -180,6 +181,8 @@ var nodeService = grpc.ServiceDesc{
 		return srv.(nodeServer).serveRaft(stream)
 	}}, {StreamName: "HTTP", ServerStreams: true, ClientStreams: true, Handler: func(srv any, stream grpc.ServerStream) error {
 		return srv.(nodeServer).serveHTTP(stream)
+	}}, {StreamName: "Tunnel", ServerStreams: true, ClientStreams: true, Handler: func(srv any, stream grpc.ServerStream) error {
+		return srv.(nodeServer).serveTunnel(stream)
 	}}},
 }
 

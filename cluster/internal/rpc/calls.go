@@ -3,7 +3,7 @@
 // Package rpc carries all traffic between nodes, over one port. Beside SwarmKit's gRPC services,
 // nodes serve satl.Peer. It has a stream that carries raft, one that carries HTTP requests from
 // managers to any node, for large data, and one method for named calls with JSON in both directions.
-// Any manager forwards calls for the leader.
+// Any manager forwards calls for the leader, and any node connects another to a manager (tunnel.go).
 //
 // The certificate identifies the caller. Callers without one reach a separate server that offers
 // only what joining needs (conn_router.go), and workers have limits too (access.go).
@@ -31,9 +31,10 @@ import (
 
 // The methods of satl.Peer, and their metadata.
 const (
-	raftMethod = "/satl.Peer/Raft"
-	httpMethod = "/satl.Peer/HTTP"
-	callMethod = "/satl.Peer/Call"
+	raftMethod   = "/satl.Peer/Raft"
+	httpMethod   = "/satl.Peer/HTTP"
+	tunnelMethod = "/satl.Peer/Tunnel"
+	callMethod   = "/satl.Peer/Call"
 
 	nameKey   = "satl-call"   // metadata: the call's name
 	callerKey = "satl-caller" // metadata: the node that a manager forwards a call for

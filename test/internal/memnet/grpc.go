@@ -37,7 +37,7 @@ func (p *Process) Enter() {
 type dialers struct{}
 
 func (dialers) DialOptionForTarget(target url.URL) grpc.DialOption {
-	if target.Path == "/local" { // a node's pipe to itself
+	if target.Path == "/local" || target.Path == "/tunnel" { // these lead into pipes within the node
 		return grpc.EmptyDialOption{}
 	}
 	p, ok := processes.Load(goroutineLabels())

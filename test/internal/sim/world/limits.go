@@ -51,7 +51,8 @@ func (c *client) prolongedBy(e promise.Excuse, t target) promise.Excuse {
 		}
 	case promise.NoManager, promise.Moving, promise.Stopping, promise.Stranded, promise.WrongPort:
 		cutOff := func(m *machine) bool { return m.lacksManager() && pending(promise.CutOff.Limit(c.s.spec), m.hindered) }
-		if cutOff(c.m) || slices.ContainsFunc(hosts, cutOff) {
+		uninformed := cutOff(c.m) && pending(promise.CutOff.Limit(c.s.spec), c.m.withoutDetour)
+		if uninformed || slices.ContainsFunc(hosts, cutOff) {
 			return promise.CutOff
 		}
 	}
@@ -68,6 +69,26 @@ func (m *machine) faultHidesLeader() bool {
 	return slices.ContainsFunc(managers, func(o *machine) bool {
 		return !o.awake() || !m.reaches(o) || count(managers, o.reaches) < len(managers)
 	})
+}
+
+// hasDetour reports whether the machine reaches only workers, each of which reaches the other managers and their leader.
+func (m *machine) hasDetour() (found bool) {
+	if !m.awake() || m.seeksLeader() {
+		return false
+	}
+	for _, o := range m.w.machines {
+		if o == m || !m.reaches(o) {
+			continue
+		}
+		misses := func(manager *machine) bool {
+			return manager != m && manager.wasManager && (!o.reaches(manager) || !manager.reachesLeader())
+		}
+		if o.wasManager || o.lacksManager() || slices.ContainsFunc(m.w.machines, misses) {
+			return false
+		}
+		found = true
+	}
+	return found
 }
 
 // stillWanted reports whether a process with a wrong port runs at the operator's wish, or awaits its turn in a rollout.

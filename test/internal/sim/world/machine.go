@@ -50,6 +50,7 @@ type machine struct {
 	asleep, woken, led, unled, unready, left, unmanaged time.Time
 	informed                                            time.Time              // it did not lack a manager
 	hindered                                            time.Time              // see faultHidesLeader
+	withoutDetour                                       time.Time              // hindered, and no other node could connect it to the managers
 	alone, linked                                       time.Time              // it reached no other machine, or some
 	separated, carried                                  map[*machine]time.Time // by the link or the data path, or by neither
 	apart, together                                     map[*machine]time.Time
@@ -133,6 +134,9 @@ func (m *machine) observe() {
 	m.managers = managers
 	if m.faultHidesLeader() {
 		m.hindered = now
+		if !m.hasDetour() {
+			m.withoutDetour = now
+		}
 	}
 	if !m.lacksManager() {
 		m.informed = now
