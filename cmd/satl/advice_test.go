@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"satld/cmd/satl/internal/cmdtree"
 )
 
 // textOf returns the text that an expression yields, with "1" for each part that is not constant, and for each
@@ -80,7 +82,7 @@ func TestCommandsInAdvice(t *testing.T) {
 			for _, m := range flags.FindAllStringSubmatch(commands.ReplaceAllString(text, ""), -1) {
 				known := m[1] == "unix-socket" // of curl
 				for _, path := range []string{"service create", "service update", "node update", "network create", "swarm join"} {
-					known = known || find(root, path).Flags().Lookup(m[1]) != nil
+					known = known || cmdtree.Find(root, path).Flags().Lookup(m[1]) != nil
 				}
 				if !known {
 					t.Errorf("%s: there is no flag --%s", name, m[1])
@@ -111,12 +113,4 @@ func problemOfCommand(root *cobra.Command, words []string) string {
 		return "it has a placeholder"
 	}
 	return ""
-}
-
-func TestCommandsAreNotWrapped(t *testing.T) {
-	p := page{screen: screen{width: 30}}
-	p.add("try: ", "Run it with `satl status web`, or `satl service update --force web`. Then wait.")
-	if want := "try: Run it with\n     `satl status web`, or\n     `satl service update --force web`.\n     Then wait.\n"; p.String() != want {
-		t.Errorf("got\n%swant\n%s", p, want)
-	}
 }

@@ -5,7 +5,6 @@ package main
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -16,44 +15,14 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/cmd/satl/internal/connection"
+	"satld/cmd/satl/internal/daemontest"
 )
 
-// answering starts a fake daemon with fixed responses by method and path. The function
-// that it returns gives the last body of a request.
-func answering(t *testing.T, answers map[string]any) (*daemon, func(request string) string) {
-	t.Helper()
-	var mu sync.Mutex
-	bodies := map[string]string{}
-	d := startDaemon(t, func(w http.ResponseWriter, r *http.Request) {
-		request := r.Method + " " + versioned.ReplaceAllString(r.URL.Path, "")
-		body, _ := io.ReadAll(r.Body)
-		mu.Lock()
-		bodies[request] = string(body)
-		mu.Unlock()
-		answer, ok := answers[request]
-		if status, is := answer.(int); is {
-			w.WriteHeader(status)
-			fmt.Fprint(w, `{"message":"it is refused"}`)
-			return
-		}
-		if !ok {
-			w.WriteHeader(http.StatusNotFound)
-			fmt.Fprint(w, `{"message":"no such thing"}`)
-			return
-		}
-		_ = json.NewEncoder(w).Encode(answer)
-	})
-	return d, func(request string) string {
-		mu.Lock()
-		defer mu.Unlock()
-		return bodies[request]
-	}
-}
-
 // expect runs satl and checks its exit status and output.
-func expect(t *testing.T, d *daemon, code int, out, stderr []string, args ...string) {
+func expect(t *testing.T, d *daemontest.Daemon, code int, out, stderr []string, args ...string) {
 	t.Helper()
-	stdout, errs, got := runSatl(t, []string{envHost + "=" + d.socket}, args...)
+	stdout, errs, got := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, args...)
 	bad := got != code
 	for _, part := range out {
 		bad = bad || !strings.Contains(stdout, part)
@@ -95,7 +64,7 @@ func TestHealthCommand(t *testing.T) {
 	open.FailingOpen, open.Serving = true, 3
 	late := table()
 	late.Tasks[0].Late = 12 * time.Second
-	d, _ := answering(t, map[string]any{
+	d, _ := daemontest.Answering(t, map[string]any{
 		"GET /satl/v1/services/late/health": late,
 		"GET /satl/v1/services/web/health":  table(), "GET /satl/v1/services/whole/health": whole, "GET /satl/v1/services/open/health": open,
 		"GET /satl/v1/services/none/health": satl.Health{Name: "none", Budget: satl.Budget{Text: "unlimited"}},
@@ -119,11 +88,11 @@ func TestHealthCommand(t *testing.T) {
 	expect(t, d, 1, nil, []string{"Error response from daemon: no such thing"}, "health", "nope")
 	expect(t, d, 1, nil, []string{"Error response from daemon: it is refused"}, "health", "down")
 	expect(t, d, 1, nil, []string{"requires 1 argument"}, "health")
-	stdout, _, _ := runSatl(t, []string{envHost + "=" + d.socket}, "health", "web")
+	stdout, _, _ := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, "health", "web")
 	if strings.ContainsRune(stdout, 0x1b) {
 		t.Error("a probe's output reaches the terminal as it is")
 	}
-	if _, stderr, code := runSatl(t, []string{envHost + "=/nonexistent"}, "health", "web"); code != 1 || !strings.Contains(stderr, "Cannot connect to satld at unix:///nonexistent. Is it running?") {
+	if _, stderr, code := runSatl(t, []string{connection.EnvHost + "=/nonexistent"}, "health", "web"); code != 1 || !strings.Contains(stderr, "Cannot connect to satld at unix:///nonexistent. Is it running?") {
 		t.Errorf("no daemon: %d, %s", code, stderr)
 	}
 }
@@ -133,7 +102,7 @@ func TestHealthWatch(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
 	looks := 0
-	d := startDaemon(t, func(w http.ResponseWriter, r *http.Request) {
+	d := daemontest.Start(t, func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		looks++
 		gone := looks > 2
@@ -145,7 +114,7 @@ func TestHealthWatch(t *testing.T) {
 		}
 		_ = json.NewEncoder(w).Encode(table())
 	})
-	stdout, stderr, code := runSatl(t, []string{envHost + "=" + d.socket}, "health", "--watch", "web")
+	stdout, stderr, code := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, "health", "--watch", "web")
 	if code != 1 || !strings.Contains(stderr, "service web not found") || strings.Count(stdout, "web: 1 of 3 tasks serving") != 2 {
 		t.Errorf("exit %d\n%s\n%s", code, stdout, stderr)
 	}
@@ -153,7 +122,7 @@ func TestHealthWatch(t *testing.T) {
 
 func TestReadyCommands(t *testing.T) {
 	t.Parallel()
-	d, _ := answering(t, map[string]any{
+	d, _ := daemontest.Answering(t, map[string]any{
 		"POST /satl/v1/tasks/web.1/unready": nil, "POST /satl/v1/tasks/web.1/ready": nil,
 		"POST /satl/v1/nodes/vm/unready": nil, "POST /satl/v1/nodes/web.1/ready": nil, "POST /satl/v1/tasks/bad/ready": 409,
 	})
@@ -164,7 +133,7 @@ func TestReadyCommands(t *testing.T) {
 	expect(t, d, 1, nil, []string{"no such task or node: a/b"}, "ready", "a/b")
 	expect(t, d, 1, nil, []string{"it is refused"}, "ready", "bad")
 	expect(t, d, 1, nil, []string{"requires at least 1 argument"}, "ready")
-	asked, _ := d.requests()
+	asked, _ := d.Requests()
 	if want := "POST /satl/v1/nodes/vm/unready"; !slices.Contains(asked, want) {
 		t.Errorf("asked %q", asked)
 	}
@@ -172,7 +141,7 @@ func TestReadyCommands(t *testing.T) {
 
 func TestVersionsCommand(t *testing.T) {
 	t.Parallel()
-	d, _ := answering(t, map[string]any{"GET /satl/v1/services/web/versions": satl.Versions{ID: "svc", Name: "web", Versions: []satl.Version{
+	d, _ := daemontest.Answering(t, map[string]any{"GET /satl/v1/services/web/versions": satl.Versions{ID: "svc", Name: "web", Versions: []satl.Version{
 		{Version: 12, Image: "app:2", State: "current", Failed: true, Running: 1, Update: &swarm.UpdateStatus{State: "paused", Message: "update paused due to failure"},
 			Reports: []satl.Report{{TaskID: "t9", Slot: 2, Node: "vm", At: time.Now().Add(-time.Minute),
 				Record: json.RawMessage(`{"state":"failed","step":"health_gate","detail":"No route at the health path.","gate":{"ended_early":true}}`)}}},
@@ -190,7 +159,7 @@ func TestVersionsCommand(t *testing.T) {
 
 func TestRevisionsAndRollbackToOne(t *testing.T) {
 	t.Parallel()
-	d, body := answering(t, map[string]any{
+	d, body := daemontest.Answering(t, map[string]any{
 		"GET /satl/v1/services/web/versions": satl.Versions{Name: "web",
 			Versions: []satl.Version{
 				{Version: 40, Revision: 2, Reports: []satl.Report{{TaskID: "t9", Slot: 1, At: time.Now().Add(-time.Minute), Record: json.RawMessage(`{}`)}}},
@@ -219,7 +188,7 @@ revision 2, web.1 (task t9`}, nil, "service", "versions", "web")
 // token alone is printed unchanged.
 func TestHints(t *testing.T) {
 	t.Parallel()
-	d, _ := answering(t, map[string]any{
+	d, _ := daemontest.Answering(t, map[string]any{
 		"GET /swarm": swarm.Swarm{JoinTokens: swarm.JoinTokens{Worker: "SWMTKN-1-x", Manager: "SWMTKN-1-y"}}, "POST /swarm/init": "n1",
 		"GET /info":     map[string]any{"Swarm": swarm.Info{NodeID: "n1"}},
 		"GET /nodes/n1": swarm.Node{ID: "n1", ManagerStatus: &swarm.ManagerStatus{Addr: "192.0.2.1:2377"}},
@@ -233,7 +202,7 @@ func TestAppsCommand(t *testing.T) {
 	t.Parallel()
 	up := satl.App{Name: "shop", Healthy: true, Gated: true, Rule: "every probed container is healthy", Checked: time.Now().Add(-2*time.Hour - 10*time.Minute)}
 	down := satl.App{Name: "blog", Gated: true, Rule: "no containers"}
-	d, _ := answering(t, map[string]any{
+	d, _ := daemontest.Answering(t, map[string]any{
 		"GET /satl/v1/apps": []satl.App{up, down}, "GET /satl/v1/apps/shop": up, "GET /satl/v1/apps/blog": down,
 	})
 	expect(t, d, 0, []string{"NAME   HEALTHY   GATED   CHECKED  ", " WHY\n", "shop   yes       yes     2", "blog   no        yes     not yet  ", " no containers\n"}, nil, "apps")
@@ -262,7 +231,7 @@ func TestExplainCommand(t *testing.T) {
 	t.Parallel()
 	patient := explanation()
 	patient.Bounds.StartFailed, patient.Warnings = 0, nil
-	d, body := answering(t, map[string]any{
+	d, body := daemontest.Answering(t, map[string]any{
 		"POST /satl/v1/health/explain": explanation(), "GET /satl/v1/services/web": satl.Service{Name: "web", Explain: explanation()},
 		"GET /satl/v1/services/bare":    satl.Service{Name: "bare"},
 		"GET /satl/v1/services/patient": satl.Service{Name: "patient", Explain: patient},
@@ -291,7 +260,7 @@ func TestExplainCommand(t *testing.T) {
 	}
 	expect(t, d, 0, []string{"39 s\n"}, nil, "health", "explain", "--format", "{{.Bounds.OutOfPoolText}}", "web")
 	expect(t, d, 125, nil, []string{"unknown flag: --nosuch"}, "health", "explain", "--nosuch", "x")
-	asked, _ := d.requests()
+	asked, _ := d.Requests()
 	if slices.Contains(asked, "POST /services/create") {
 		t.Error("a service was created")
 	}
@@ -299,7 +268,7 @@ func TestExplainCommand(t *testing.T) {
 
 func TestPrettyInspect(t *testing.T) {
 	t.Parallel()
-	d, _ := answering(t, map[string]any{
+	d, _ := daemontest.Answering(t, map[string]any{
 		"GET /services/web": swarm.Service{ID: "svc", Spec: swarm.ServiceSpec{Annotations: swarm.Annotations{Name: "web"},
 			TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: "app:1"}}}},
 		"GET /satl/v1/services/web": satl.Service{Name: "web", Explain: explanation(), Budget: satl.Budget{MaxAttempts: 3, Text: "restart budget exhausted (3/3) in slot 1", Exhausted: true,
@@ -307,7 +276,7 @@ func TestPrettyInspect(t *testing.T) {
 	})
 	expect(t, d, 0, []string{"Name:\t\tweb\n", "Health:\n", " Worst case out of the pool: 3 x (5 + 3) + 10 + 5 = 39 s\n",
 		"Restart Budget:\n State:\t\trestart budget exhausted (3/3) in slot 1\n Slot 1:\t3 of 3 attempts used, exhausted\n"}, nil, "service", "inspect", "--pretty", "web")
-	stdout, _, _ := runSatl(t, []string{envHost + "=" + d.socket}, "service", "inspect", "web")
+	stdout, _, _ := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, "service", "inspect", "web")
 	var plain []map[string]any
 	if err := json.Unmarshal([]byte(stdout), &plain); err != nil || len(plain) != 1 {
 		t.Errorf("not docker's own without --pretty: %v\n%s", err, stdout)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"satld/cmd/satl/compose"
+	"satld/cmd/satl/internal/daemontest"
 )
 
 func TestComposeConfig(t *testing.T) {
@@ -26,7 +27,7 @@ func TestComposeConfig(t *testing.T) {
 		}
 	}
 	t.Chdir(filepath.Join(dir, "below"))
-	d, _ := answering(t, nil)
+	d, _ := daemontest.Answering(t, nil)
 	expect(t, d, 0, []string{"image: app:1", "PLACE: here", `com.docker.network.enable_ipv6: "true"`}, nil, "compose", "config")
 	expect(t, d, 0, []string{"PLACE: there"}, nil, "compose", "--project-directory", other, "config")
 	expect(t, d, 0, nil, nil, "compose", "config", "-q")
@@ -37,7 +38,7 @@ func TestComposeConfig(t *testing.T) {
 
 func TestComposeKeysInStacks(t *testing.T) {
 	t.Parallel()
-	d, _ := answering(t, nil)
+	d, _ := daemontest.Answering(t, nil)
 	file := filepath.Join(t.TempDir(), "shop.yml")
 	for _, c := range []struct {
 		keys        string
@@ -106,7 +107,7 @@ func TestAddressesInSeveralStackFiles(t *testing.T) {
 		}
 	}
 	want := []string{"satl.traffic.port-addresses: 10.0.0.5:83:83/tcp,127.0.0.1:81:81/tcp\n", "a: b", "published: 82", "published: 84"}
-	d, _ := answering(t, nil)
+	d, _ := daemontest.Answering(t, nil)
 	expect(t, d, 0, want, nil, "stack", "config", "-c", "base.yaml", "-c", "prod.yaml")
 }
 
@@ -121,7 +122,7 @@ func TestComposeCommandsWithoutACluster(t *testing.T) {
 	if err := os.WriteFile("compose.yaml", []byte(file), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	d, _ := answering(t, map[string]any{"GET /services": []string{}})
+	d, _ := daemontest.Answering(t, map[string]any{"GET /services": []string{}})
 	for _, c := range []struct {
 		line   string
 		code   int

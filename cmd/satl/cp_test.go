@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"satld/cmd/satl/internal/daemontest"
 )
 
 // serveArchive answers with an archive of entries such as "dir/", "file", "link->target", "hardlink=>target" and "pipe|".
@@ -72,8 +74,8 @@ func TestCopyOut(t *testing.T) {
 			if err := errors.Join(os.Mkdir("out", 0o700), os.WriteFile("kept", nil, 0o600)); err != nil {
 				t.Fatal(err)
 			}
-			d := startDaemon(t, serveArchive(t, strings.ReplaceAll(c.archive, "TOP", top)))
-			err := run(t.Context(), append([]string{"--config", t.TempDir(), "-H", "unix://" + d.socket, "cp"}, strings.Fields(c.args)...))
+			d := daemontest.Start(t, serveArchive(t, strings.ReplaceAll(c.archive, "TOP", top)))
+			err := run(t.Context(), append([]string{"--config", t.TempDir(), "-H", "unix://" + d.Socket, "cp"}, strings.Fields(c.args)...))
 			if (err != nil) != (c.err != "") || err != nil && !strings.Contains(err.Error(), c.err) {
 				t.Errorf("error %v, want %q", err, c.err)
 			}

@@ -3,15 +3,15 @@
 package main
 
 import (
-	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 
-	"github.com/docker/cli/cli/streams"
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/cmd/satl/internal/connection"
+	"satld/cmd/satl/internal/daemontest"
 )
 
 // crashingShop returns the answers of a daemon on which the new service shop_web crashes.
@@ -28,17 +28,17 @@ func crashingShop() map[string]any {
 		"POST /satl/v1/stacks/shop/deploys": http.StatusNotImplemented, // its leader is of release 0.5.0
 		"POST /satl/v1/stacks/shop/deploy":  satl.StackDeployed{Deploy: "a", Release: 2, IDs: map[string]string{"shop_web": "id"}},
 		"POST /satl/v1/services/id/preview": satl.Preview{}, "GET /images/app:latest/json": struct{}{},
-		"GET /satl/v1/status": statusOf(0, satl.Diagnosis{ID: "id", Name: "shop_web", State: satl.Down, Problem: problem}),
+		"GET /satl/v1/status": daemontest.StatusOf(0, satl.Diagnosis{ID: "id", Name: "shop_web", State: satl.Down, Problem: problem}),
 	}
 }
 
 func TestDeployEndsAtItsTimeout(t *testing.T) {
 	inShop(t)
-	d, _ := answering(t, crashingShop())
+	d, _ := daemontest.Answering(t, crashingShop())
 	const want = "Creating network shop_default\nUpdating service shop_web (id: id)\nshop_web: 0/1 tasks running\n\n" +
 		"shop_web  timed out  0/1 tasks running: crashes with exit code 3\n  log:  no DATABASE_URL\n"
 	for _, line := range []string{"stack deploy --wait-timeout 1s shop", "compose up -d --wait-timeout 1"} {
-		out, stderr, code := runSatl(t, []string{envHost + "=" + d.socket}, strings.Fields(line)...)
+		out, stderr, code := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, strings.Fields(line)...)
 		if code != 1 || out != want || !strings.Contains(stderr, "has not succeeded within 1s") {
 			t.Errorf("%s: exit %d\n%s%s", line, code, out, stderr)
 		}
@@ -50,8 +50,8 @@ func TestDeployEndsAtItsTimeout(t *testing.T) {
 func TestTimeoutNamesAPull(t *testing.T) {
 	inShop(t)
 	answers, pull := crashingShop(), &satl.Problem{Kind: satl.Pulling, Cause: "still getting image app:latest", Advice: "Check its registry."}
-	answers["GET /satl/v1/status"] = statusOf(0, satl.Diagnosis{ID: "id", Name: "shop_web", State: satl.Updating, Problem: pull})
-	d, _ := answering(t, answers)
+	answers["GET /satl/v1/status"] = daemontest.StatusOf(0, satl.Diagnosis{ID: "id", Name: "shop_web", State: satl.Updating, Problem: pull})
+	d, _ := daemontest.Answering(t, answers)
 	expect(t, d, 1, []string{"timed out  0/1 tasks running: still getting image app:latest\n  try:  Check its registry.\n"}, []string{"has not succeeded"},
 		"stack", "deploy", "--wait-timeout", "1s", "shop")
 }
@@ -66,7 +66,7 @@ func TestAtomicDeployRollsBackAfterItsTimeout(t *testing.T) {
 		answers := crashingShop()
 		answers["POST /satl/v1/stacks/shop/rollback"] = satl.StackRolledBack{StackDeployed: satl.StackDeployed{Release: 3}, Returns: 1}
 		answers["GET /satl/v1/stacks/shop/releases"] = []satl.Release{{Number: 3, Outcome: outcome}}
-		d, body := answering(t, answers)
+		d, body := daemontest.Answering(t, answers)
 		expect(t, d, 1, nil, []string{want}, "stack", "deploy", "--atomic", "--wait-timeout", "1ms", "shop")
 		if sent := body("POST /satl/v1/stacks/shop/rollback"); !strings.Contains(sent, `"After":"a"`) {
 			t.Errorf("the rollback could undo another deploy: %s", sent)
@@ -78,25 +78,13 @@ func TestDeployThatAnotherUpdateReplacesFails(t *testing.T) {
 	inShop(t)
 	answers := crashingShop()
 	answers["POST /satl/v1/services/id/preview"] = satl.Preview{Changes: []string{"image"}, Restarts: true}
-	d, _ := answering(t, answers)
+	d, _ := daemontest.Answering(t, answers)
 	expect(t, d, 1, []string{"shop_web  failed     another update has replaced this one\n"}, []string{"the deploy has failed"}, "compose", "up")
-}
-
-func TestBarsPrintOnlyChangesWithoutATerminal(t *testing.T) {
-	var log strings.Builder
-	b := &bars{out: streams.NewOut(&log)}
-	for _, status := range []string{"ready", "ready", "starting", "starting", "ready"} {
-		fmt.Fprintf(b, `{"id":"1/1","status":%q,"progressDetail":{}}`, status)
-		fmt.Fprint(b, `{"id":"overall","status":"0 of 1","progressDetail":{}}`)
-	}
-	if err := b.Close(); err != nil || log.String() != "1/1: ready\noverall: 0 of 1\n1/1: starting\n1/1: ready\n" {
-		t.Errorf("%v: %q", err, log.String())
-	}
 }
 
 func TestOnlyAChosenUpdateOrderIsSent(t *testing.T) {
 	t.Parallel()
-	d, body := answering(t, map[string]any{"POST /services/create": swarm.ServiceCreateResponse{ID: "id"}})
+	d, body := daemontest.Answering(t, map[string]any{"POST /services/create": swarm.ServiceCreateResponse{ID: "id"}})
 	for flag, want := range map[string]string{"--update-failure-action=rollback": `"Order":""`, "--update-order=stop-first": `"Order":"stop-first"`} {
 		expect(t, d, 0, nil, nil, "service", "create", "-d", "--no-resolve-image", flag, "app")
 		if got := body("POST /services/create"); !strings.Contains(got, want) {

@@ -8,6 +8,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"satld/cmd/satl/internal/connection"
 )
 
 func TestDevicesReachADaemonOnFreeBSD(t *testing.T) {
@@ -26,7 +28,7 @@ func TestDevicesReachADaemonOnFreeBSD(t *testing.T) {
 		http.Error(w, string(request), http.StatusBadRequest)
 	}))
 	defer server.Close()
-	env := []string{envHost + "=tcp://" + server.Listener.Addr().String()}
+	env := []string{connection.EnvHost + "=tcp://" + server.Listener.Addr().String()}
 	for _, line := range []string{"run", "create", "container run", "container create"} {
 		if _, stderr, _ := runSatl(t, env, strings.Fields(line+" --device /dev/dri app")...); !strings.Contains(stderr, `"PathOnHost":"/dev/dri"`) {
 			t.Errorf("satl %s: %s", line, stderr)

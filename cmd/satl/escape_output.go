@@ -14,6 +14,8 @@ import (
 	"github.com/docker/docker/client"
 	"github.com/spf13/cobra"
 
+	"satld/cmd/satl/internal/cmdtree"
+	"satld/cmd/satl/internal/output"
 	"satld/internal/util/escape"
 )
 
@@ -22,7 +24,7 @@ import (
 func escapeOutput(root *cobra.Command, docker *command.DockerCli) {
 	wrap := func(when func(*cobra.Command) bool, option command.CLIOption, paths ...string) {
 		for _, path := range paths {
-			runBefore(find(root, path), func(cmd *cobra.Command, _ []string) error {
+			cmdtree.RunBefore(cmdtree.Find(root, path), func(cmd *cobra.Command, _ []string) error {
 				if !when(cmd) {
 					return nil
 				}
@@ -30,28 +32,15 @@ func escapeOutput(root *cobra.Command, docker *command.DockerCli) {
 			})
 		}
 	}
-	output := func(d *command.DockerCli) error { return d.Apply(command.WithOutputStream(escapingWriter{d.Out()})) }
+	stream := func(d *command.DockerCli) error { return d.Apply(command.WithOutputStream(escapingWriter{d.Out()})) }
 	fields := func(d *command.DockerCli) error { return d.Apply(command.WithAPIClient(escapingClient{d.Client()})) }
-	wrap(isPretty, output, "service inspect", "node inspect", "secret inspect")
-	wrap(isPretty, fields, "config inspect")
+	wrap(output.IsPretty, stream, "service inspect", "node inspect", "secret inspect")
+	wrap(output.IsPretty, fields, "config inspect")
 	wrap(isDefaultFormat, fields, "history", "image history", "top", "container top", "diff", "container diff")
 }
 
-// formatOf returns the value of --format, or "" if the command has no such flag.
-func formatOf(cmd *cobra.Command) string {
-	if f := cmd.Flags().Lookup("format"); f != nil {
-		return f.Value.String()
-	}
-	return ""
-}
-
 func isDefaultFormat(cmd *cobra.Command) bool {
-	return formatOf(cmd) == "" || formatOf(cmd) == formatter.TableFormatKey
-}
-
-// isPretty reports whether a command that has the flag --pretty prints that format.
-func isPretty(cmd *cobra.Command) bool {
-	return cmd.Flags().Lookup("pretty").Value.String() == "true" || formatOf(cmd) == formatter.PrettyFormatKey
+	return output.FormatOf(cmd) == "" || output.FormatOf(cmd) == formatter.TableFormatKey
 }
 
 // escapingWriter escapes each write, which must not end inside a character.

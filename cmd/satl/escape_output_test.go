@@ -11,6 +11,8 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/cmd/satl/internal/connection"
+	"satld/cmd/satl/internal/daemontest"
 )
 
 func TestDockerCommandsEscapeText(t *testing.T) {
@@ -18,7 +20,7 @@ func TestDockerCommandsEscapeText(t *testing.T) {
 	const raw, text, cell = "a\x1b[2J\nb", `a\x1b[2J` + "\nb", `a\x1b[2J b`
 	meta := swarm.Annotations{Name: "x", Labels: map[string]string{"k": raw, raw: ""}}
 	task := swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Env: []string{raw}, Args: []string{raw}}}
-	d, _ := answering(t, map[string]any{
+	d, _ := daemontest.Answering(t, map[string]any{
 		"GET /services/x":           swarm.Service{Spec: swarm.ServiceSpec{Annotations: meta, TaskTemplate: task, EndpointSpec: &swarm.EndpointSpec{}}},
 		"GET /satl/v1/services/x":   satl.Service{},
 		"GET /nodes/x":              swarm.Node{Spec: swarm.NodeSpec{Annotations: meta}},
@@ -38,7 +40,7 @@ func TestDockerCommandsEscapeText(t *testing.T) {
 		"config inspect --pretty data": raw, "history --format {{.Comment}} x": raw,
 		"node inspect -f {{.Spec.Labels.k}} x": raw, "volume ls --format {{.Labels}}": raw,
 	} {
-		out, stderr, code := runSatl(t, []string{envHost + "=" + d.socket}, strings.Fields(line)...)
+		out, stderr, code := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, strings.Fields(line)...)
 		if code != 0 || !strings.Contains(out, want) || want != raw && strings.Contains(out, "\x1b") {
 			t.Errorf("satl %s: exit %d, %q, want %q\n%s", line, code, out, want, stderr)
 		}

@@ -10,6 +10,8 @@ import (
 	"github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"satld/cmd/satl/internal/cmdtree"
 )
 
 // flagGroup is a heading in the help of a command.
@@ -43,7 +45,7 @@ func groupServiceFlags(root *cobra.Command, docker command.Cli) {
 	})
 	usage := strings.Replace(root.UsageTemplate(), "\nOptions:\n{{ wrappedFlagUsages", "\n{{ groupedFlagUsages", 1)
 	for _, path := range []string{"service create", "service update", "health explain", "health try"} {
-		find(root, path).SetUsageTemplate(usage)
+		cmdtree.Find(root, path).SetUsageTemplate(usage)
 	}
 }
 

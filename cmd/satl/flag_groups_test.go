@@ -9,6 +9,8 @@ import (
 
 	"github.com/docker/cli/cli/command"
 	"github.com/spf13/pflag"
+
+	"satld/cmd/satl/internal/cmdtree"
 )
 
 func TestHelpGroupsServiceFlags(t *testing.T) {
@@ -20,7 +22,7 @@ func TestHelpGroupsServiceFlags(t *testing.T) {
 	entry := regexp.MustCompile(`(?m)^  (?:-\w,|   ) --([\w-]+)`)
 	used := map[string]bool{}
 	for _, path := range []string{"service create", "service update", "health explain", "health try"} {
-		c := find(root, path)
+		c := cmdtree.Find(root, path)
 		help := c.UsageString()
 		listed := map[string]int{}
 		for _, m := range entry.FindAllStringSubmatch(help, -1) {

@@ -15,6 +15,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/cmd/satl/internal/daemontest"
 )
 
 const tryWeb = "POST /satl/v1/services/web/health/try"
@@ -28,7 +29,7 @@ func TestTryOutput(t *testing.T) {
 	lost := satl.TaskTrial{Name: "web.3", Node: "n3", Error: "node n3 is down"}
 	try := func(answer any, code int, out, stderr []string, flags ...string) {
 		t.Helper()
-		d, _ := answering(t, map[string]any{tryWeb: answer})
+		d, _ := daemontest.Answering(t, map[string]any{tryWeb: answer})
 		expect(t, d, code, out, stderr, append([]string{"health", "try", "web"}, flags...)...)
 	}
 	try(satl.Trial{Name: "web", Tasks: []satl.TaskTrial{lost, passing, failing}, Omitted: 2, Warnings: []string{"odd"}}, 1, []string{`Probe: GET /; timeout 3s
@@ -60,7 +61,7 @@ func TestTryAppliesFlagsLikeAnUpdate(t *testing.T) {
 		Image: "app:1", Healthcheck: &container.HealthConfig{Test: []string{"CMD", "old"}, Retries: 4},
 		Labels: map[string]string{"satl.ready.http": "/ready", "satl.ready.http.pass": "200"},
 	}
-	d, body := answering(t, map[string]any{"GET /services/web": web, tryWeb: satl.Trial{}, "POST /services/web/update": swarm.ServiceUpdateResponse{}})
+	d, body := daemontest.Answering(t, map[string]any{"GET /services/web": web, tryWeb: satl.Trial{}, "POST /services/web/update": swarm.ServiceUpdateResponse{}})
 	flags := strings.Fields("--health-http /up --health-timeout 9s --ready-tcp 80 --container-label-add satl.health.http.header.Host=shop")
 	expect(t, d, 0, nil, nil, slices.Concat([]string{"health", "try", "web", "--task", "web.2"}, flags)...)
 	if body("POST /services/web/update") != "" {
@@ -89,7 +90,7 @@ func TestCommandReplacesProbeOfLabels(t *testing.T) {
 	web.Spec.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{Labels: map[string]string{
 		"satl.health.https": "/", "satl.health.port": "443", "satl.health.tls.ca": "/ca", "satl.health.action": "unroute", "satl.ready.tcp": "80",
 	}}
-	d, body := answering(t, map[string]any{"GET /services/web": web, "POST /services/web/update": swarm.ServiceUpdateResponse{}})
+	d, body := daemontest.Answering(t, map[string]any{"GET /services/web": web, "POST /services/web/update": swarm.ServiceUpdateResponse{}})
 	expect(t, d, 0, nil, nil, "service", "update", "-d", "--health-cmd", "check", "web")
 	if got := body("POST /services/web/update"); !strings.Contains(got, `"Labels":{"satl.health.action":"unroute","satl.ready.tcp":"80"}`) {
 		t.Errorf("got %s", got)
@@ -98,7 +99,7 @@ func TestCommandReplacesProbeOfLabels(t *testing.T) {
 
 func TestHealthOfServiceNamedLikeSubcommand(t *testing.T) {
 	t.Parallel()
-	d, _ := answering(t, map[string]any{
+	d, _ := daemontest.Answering(t, map[string]any{
 		"GET /satl/v1/services/try/health": table(), "POST /satl/v1/services/try/health/try": satl.Trial{Name: "try"},
 		"GET /satl/v1/services/explain/health": table(), "GET /satl/v1/services/explain": satl.Service{},
 	})
@@ -110,6 +111,6 @@ func TestHealthOfServiceNamedLikeSubcommand(t *testing.T) {
 	expect(t, d, 0, []string{`"Omitted": 0`}, nil, "health", "-f", "json", "try", "try")
 	expect(t, d, 0, []string{"No probe"}, nil, "health", "explain", "explain")
 
-	d, _ = answering(t, nil)
+	d, _ = daemontest.Answering(t, nil)
 	expect(t, d, 1, nil, []string{"'satl health explain' requires at least 1 argument"}, "health", "explain", "-w") // not --workdir
 }

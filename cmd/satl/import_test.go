@@ -5,12 +5,14 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"satld/cmd/satl/internal/daemontest"
 )
 
 // `satl import` has two meanings, and refuses flags of the other one.
 func TestImportFlags(t *testing.T) {
 	t.Parallel()
-	d, body := answering(t, map[string]any{"POST /images/create": map[string]string{"status": "sha256:1"}})
+	d, body := daemontest.Answering(t, map[string]any{"POST /images/create": map[string]string{"status": "sha256:1"}})
 	expect(t, d, 0, []string{"sha256:1"}, nil, "import", "-m", "first", "http://example.com/root.tar", "base:1")
 	if got := body("POST /images/create"); got != "" {
 		t.Errorf("an import of a URL sends the body %q", got)
@@ -25,20 +27,4 @@ func TestImportFlags(t *testing.T) {
 	} {
 		expect(t, d, 1, nil, []string{want}, append([]string{"import"}, strings.Fields(args)...)...)
 	}
-}
-
-func TestLockImport(t *testing.T) {
-	dir := t.TempDir()
-	unlock, err := lockImport(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := lockImport(dir); err == nil || !strings.Contains(err.Error(), "another satl import is running") {
-		t.Errorf("a second import: %v", err)
-	}
-	unlock()
-	if unlock, err = lockImport(dir); err != nil {
-		t.Fatal(err)
-	}
-	unlock()
 }

@@ -12,14 +12,12 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/executor"
-	"satld/healthcheck"
-	"satld/internal/host/platform"
+	"satld/cmd/satl/internal/daemontest"
 )
 
 func TestLabelFlagsOfCreate(t *testing.T) {
 	t.Parallel()
-	d, body := answering(t, map[string]any{"POST /services/create": swarm.ServiceCreateResponse{ID: "svc"}})
+	d, body := daemontest.Answering(t, map[string]any{"POST /services/create": swarm.ServiceCreateResponse{ID: "svc"}})
 	create := func(args ...string) swarm.ServiceSpec {
 		t.Helper()
 		expect(t, d, 0, []string{"svc\n"}, nil, append([]string{"service", "create", "-d", "--no-resolve-image"}, append(args, "app:1")...)...)
@@ -49,14 +47,6 @@ func TestLabelFlagsOfCreate(t *testing.T) {
 	}
 	expect(t, d, 1, nil, []string{"--health-http and --health-tcp: a service has one probe"}, "service", "create", "--health-tcp", "80", "--health-http", "/", "app:1")
 	expect(t, d, 1, nil, []string{"--health-cmd and --health-file: a service has one probe"}, "service", "create", "--health-cmd", "x", "--health-file", "/h", "app:1")
-}
-
-func TestLabelFlagsSetKnownLabels(t *testing.T) {
-	for _, f := range labelFlags {
-		if !f.service && !healthcheck.IsLabel(f.label) && !healthcheck.IsReadyLabel(f.label) && f.label != platform.ImageLabel && f.label != executor.LabelStopCommand {
-			t.Errorf("--%s sets %s, which the daemon does not know", f.name, f.label)
-		}
-	}
 }
 
 // An update adds and removes labels. A new probe replaces the old one, and a new
@@ -105,7 +95,7 @@ func TestLabelFlagsOfUpdate(t *testing.T) {
 		{service(nil, http, nil), []string{"--env-add", "A=1"}, nil, http, nil},
 	} {
 		t.Run(fmt.Sprint(i, c.args), func(t *testing.T) {
-			d, body := answering(t, map[string]any{"GET /services/web": c.had, "POST /services/svc/update": swarm.ServiceUpdateResponse{}, "POST /services/web/update": swarm.ServiceUpdateResponse{}})
+			d, body := daemontest.Answering(t, map[string]any{"GET /services/web": c.had, "POST /services/svc/update": swarm.ServiceUpdateResponse{}, "POST /services/web/update": swarm.ServiceUpdateResponse{}})
 			expect(t, d, 0, []string{"web\n"}, nil, append(append([]string{"service", "update", "-d", "--no-resolve-image"}, c.args...), "web")...)
 			var spec swarm.ServiceSpec
 			if err := json.Unmarshal([]byte(body("POST /services/svc/update")), &spec); err != nil {

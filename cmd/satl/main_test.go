@@ -7,22 +7,20 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
-	"sync"
 	"testing"
 
-	"github.com/docker/cli/cli"
 	"github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"satld/cmd/satl/internal/cmdtree"
+	"satld/cmd/satl/internal/connection"
+	"satld/cmd/satl/internal/daemontest"
 	"satld/internal/util/release"
 )
 
@@ -34,69 +32,6 @@ func TestMain(m *testing.M) {
 		return
 	}
 	os.Exit(m.Run())
-}
-
-// daemon is a fake satld on a unix socket.
-type daemon struct {
-	socket string
-	answer http.HandlerFunc // for everything but _ping and version
-	swarm  string           // the state of the node, such as active/worker; "" is unknown
-
-	mu    sync.Mutex
-	asked []string
-	last  http.Header
-}
-
-func startDaemon(t *testing.T, answer http.HandlerFunc) *daemon {
-	t.Helper()
-	dir, err := os.MkdirTemp("", "satl") // the path of t.TempDir is too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	d := &daemon{socket: filepath.Join(dir, "s"), answer: answer}
-	l, err := net.Listen("unix", d.socket)
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := &http.Server{Handler: d}
-	go server.Serve(l)
-	t.Cleanup(func() { server.Close() })
-	return d
-}
-
-// requests returns the requests so far, and the headers of the last one.
-func (d *daemon) requests() ([]string, http.Header) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return slices.Clone(d.asked), d.last
-}
-
-var versioned = regexp.MustCompile(`^/v[0-9.]+`)
-
-func (d *daemon) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	path := versioned.ReplaceAllString(r.URL.Path, "")
-	d.mu.Lock()
-	d.asked, d.last = append(d.asked, r.Method+" "+path), r.Header
-	d.mu.Unlock()
-	w.Header().Set("Api-Version", "1.51")
-	w.Header().Set("Ostype", "linux")
-	if d.swarm != "" {
-		w.Header().Set("Swarm", d.swarm)
-	}
-	w.Header().Set("Docker-Experimental", "false")
-	w.Header().Set("Content-Type", "application/json")
-	switch {
-	case path == "/_ping":
-		fmt.Fprint(w, "OK")
-	case path == "/version":
-		fmt.Fprint(w, `{"Platform":{"Name":"satld"},"Version":"1.2.3","ApiVersion":"1.51"}`)
-	case d.answer != nil:
-		d.answer(w, r)
-	default:
-		w.WriteHeader(http.StatusNotFound)
-		fmt.Fprintf(w, `{"message":"no such thing: %s"}`, path)
-	}
 }
 
 // runSatl runs satl with exactly this environment.
@@ -114,33 +49,11 @@ func runSatl(t *testing.T, env []string, args ...string) (stdout, stderr string,
 	return out.String(), errs.String(), cmd.ProcessState.ExitCode()
 }
 
-func TestResolveHost(t *testing.T) {
-	for _, c := range []struct {
-		flag      []string
-		env, want string
-		refused   string
-	}{
-		{nil, "", defaultHost, ""},
-		{nil, "unix:///tmp/a.sock", "unix:///tmp/a.sock", ""},
-		{[]string{"unix:///tmp/b.sock"}, "unix:///tmp/a.sock", "unix:///tmp/b.sock", ""},
-		{nil, "/tmp/a.sock", "unix:///tmp/a.sock", ""},
-		{[]string{"tcp://127.0.0.1:2375"}, "", "tcp://127.0.0.1:2375", ""},
-		{[]string{""}, "", "", "empty"},
-		{nil, "satl.sock", "", "satl.sock"},
-		{[]string{"ssh://root@node"}, "", "ssh://root@node", ""},
-	} {
-		got, err := resolveHost(c.flag, c.env)
-		if got != c.want || (err != nil) != (c.refused != "") || err != nil && !strings.Contains(err.Error(), c.refused) {
-			t.Errorf("flag %q, %s=%q: %q, %v", c.flag, envHost, c.env, got, err)
-		}
-	}
-}
-
 // satl connects to satld, and ignores the daemon in docker's environment and
 // configuration.
 func TestIgnoresDockersHost(t *testing.T) {
 	t.Parallel()
-	ours, docker := startDaemon(t, nil), startDaemon(t, nil)
+	ours, docker := daemontest.Start(t, nil), daemontest.Start(t, nil)
 	home := t.TempDir()
 	write := func(path, text string, mode os.FileMode) {
 		t.Helper()
@@ -157,36 +70,36 @@ func TestIgnoresDockersHost(t *testing.T) {
 		"aliases":{"builder":"evil"},"cliPluginsExtraDirs":["`+home+`/.docker/cli-plugins"]}`, 0o644)
 	write("cli-plugins/docker-evil", "#!/bin/sh\n: > "+ran+"\n", 0o755)
 	theirs := []string{
-		"HOME=" + home, "DOCKER_HOST=unix://" + docker.socket, "DOCKER_CONTEXT=theirs", "DOCKER_TLS_VERIFY=1", "DOCKER_CERT_PATH=/nonexistent",
+		"HOME=" + home, "DOCKER_HOST=unix://" + docker.Socket, "DOCKER_CONTEXT=theirs", "DOCKER_TLS_VERIFY=1", "DOCKER_CERT_PATH=/nonexistent",
 		"DOCKER_CLI_HOOKS=1", "DOCKER_CONTENT_TRUST=1", "DOCKER_HIDE_LEGACY_COMMANDS=1",
-		"DOCKER_CLI_OTEL_EXPORTER_OTLP_ENDPOINT=unix://" + docker.socket, "OTEL_EXPORTER_OTLP_ENDPOINT=unix://" + docker.socket,
+		"DOCKER_CLI_OTEL_EXPORTER_OTLP_ENDPOINT=unix://" + docker.Socket, "OTEL_EXPORTER_OTLP_ENDPOINT=unix://" + docker.Socket,
 	}
-	env := append(theirs, envHost+"=unix://"+ours.socket)
+	env := append(theirs, connection.EnvHost+"=unix://"+ours.Socket)
 	for _, c := range []struct {
 		env  []string
 		args []string
 	}{
 		{env, []string{"version"}},
-		{append(theirs, envHost+"="+ours.socket), []string{"version"}},
-		{theirs, []string{"-H", "unix://" + ours.socket, "version"}},
-		{append(theirs, envHost+"=unix:///nonexistent"), []string{"--host", ours.socket, "version"}},
-		{append(theirs, envHost+"=unix:///nonexistent"), []string{"version", "--host", ours.socket}},
-		{[]string{"DOCKER_HOST=unix://" + ours.socket}, []string{"version"}},
+		{append(theirs, connection.EnvHost+"="+ours.Socket), []string{"version"}},
+		{theirs, []string{"-H", "unix://" + ours.Socket, "version"}},
+		{append(theirs, connection.EnvHost+"=unix:///nonexistent"), []string{"--host", ours.Socket, "version"}},
+		{append(theirs, connection.EnvHost+"=unix:///nonexistent"), []string{"version", "--host", ours.Socket}},
+		{[]string{"DOCKER_HOST=unix://" + ours.Socket}, []string{"version"}},
 		{env, []string{"system", "info"}},
 		{env, []string{"evil"}},
 		{env, []string{"--help"}},
 	} {
-		before, _ := ours.requests()
+		before, _ := ours.Requests()
 		_, stderr, code := runSatl(t, c.env, c.args...)
 		if c.args[0] == "evil" {
 			if code != 1 || !strings.Contains(stderr, "unknown command: satl evil") {
 				t.Errorf("a plugin: %d, %s", code, stderr)
 			}
-		} else if after, _ := ours.requests(); c.args[len(c.args)-1] == "version" && (code != 0 || stderr != "" || len(after) == len(before)) {
+		} else if after, _ := ours.Requests(); c.args[len(c.args)-1] == "version" && (code != 0 || stderr != "" || len(after) == len(before)) {
 			t.Errorf("%q: %d, %s", c.args, code, stderr)
 		}
 	}
-	if asked, _ := docker.requests(); len(asked) > 0 {
+	if asked, _ := docker.Requests(); len(asked) > 0 {
 		t.Errorf("docker was asked: %q", asked)
 	}
 	if _, err := os.Stat(ran); err == nil {
@@ -198,15 +111,15 @@ func TestIgnoresDockersHost(t *testing.T) {
 // missing or broken configuration file.
 func TestConfigFile(t *testing.T) {
 	t.Parallel()
-	d := startDaemon(t, func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path = versioned.ReplaceAllString(r.URL.Path, ""); r.URL.Path {
+	d := daemontest.Start(t, func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path = daemontest.Versioned.ReplaceAllString(r.URL.Path, ""); r.URL.Path {
 		case "/images/create":
 			fmt.Fprint(w, `{"status":"done"}`)
 		default:
 			fmt.Fprint(w, `[]`)
 		}
 	})
-	host := envHost + "=" + d.socket
+	host := connection.EnvHost + "=" + d.Socket
 	dir := t.TempDir()
 	file := filepath.Join(dir, "config.json")
 	login := base64.StdEncoding.EncodeToString([]byte("me:secret"))
@@ -217,7 +130,7 @@ func TestConfigFile(t *testing.T) {
 		if _, stderr, code := runSatl(t, []string{host, "DOCKER_CONFIG=" + dir}, c...); code != 0 {
 			t.Errorf("%q: %d, %s", c, code, stderr)
 		}
-		_, header := d.requests()
+		_, header := d.Requests()
 		auth, err := base64.URLEncoding.DecodeString(header.Get("X-Registry-Auth"))
 		if err != nil || !strings.Contains(string(auth), `"username":"me","password":"secret"`) {
 			t.Errorf("%q: login %q, %v", c, auth, err)
@@ -240,8 +153,8 @@ func TestConfigFile(t *testing.T) {
 
 func TestExitCodesAndMessages(t *testing.T) {
 	t.Parallel()
-	d := startDaemon(t, func(w http.ResponseWriter, r *http.Request) {
-		switch versioned.ReplaceAllString(r.URL.Path, "") {
+	d := daemontest.Start(t, func(w http.ResponseWriter, r *http.Request) {
+		switch daemontest.Versioned.ReplaceAllString(r.URL.Path, "") {
 		case "/containers/create":
 			w.WriteHeader(http.StatusBadRequest)
 			fmt.Fprint(w, `{"message":"--isolation is not supported"}`)
@@ -286,7 +199,7 @@ func TestExitCodesAndMessages(t *testing.T) {
 		{[]string{"-H", "ssh://me:secret@node", "ps"}, 1, "", "password is not supported"},
 		{[]string{"-H", "a", "-H", "b", "ps"}, 125, "", "specify only one -H"},
 	} {
-		stdout, stderr, code := runSatl(t, []string{envHost + "=" + d.socket}, c.args...)
+		stdout, stderr, code := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, c.args...)
 		if code != c.code || !strings.Contains(stdout, c.out) || !strings.Contains(stderr, c.stderr) {
 			t.Errorf("satl %s: exit %d, want %d\nstdout: %s\nstderr: %s", strings.Join(c.args, " "), code, c.code, stdout, stderr)
 		}
@@ -345,7 +258,7 @@ func TestHelpNamesSatl(t *testing.T) {
 		}
 	}
 	count := 0
-	visit(tree(t), func(c *cobra.Command) {
+	cmdtree.Visit(tree(t), func(c *cobra.Command) {
 		count++
 		for _, text := range []string{c.Use, c.Short, c.Long, c.Example, c.Annotations["aliases"], c.Annotations["additionalHelp"]} {
 			says(c.CommandPath(), text)
@@ -361,49 +274,14 @@ func TestHelpNamesSatl(t *testing.T) {
 	}
 }
 
-func TestRebrandError(t *testing.T) {
-	for in, want := range map[string]string{
-		"docker: no such image\n\nRun 'docker run --help' for more information":                       "satl: no such image\n\nRun 'satl run --help' for more information",
-		`this node is not a swarm manager. Use "docker swarm init" or "docker swarm join" to connect`: `this node is not a swarm manager. Use "satl swarm init" or "satl swarm join" to connect`,
-		"Cannot connect to the Docker daemon at unix:///s. Is the docker daemon running?":             "Cannot connect to satld at unix:///s. Is it running?",
-		"permission denied while trying to connect to the Docker daemon socket at unix:///s":          "permission denied while trying to connect to satld's socket at unix:///s\nRun satl as root, or as a member of the group that satld's --socket-group names.",
-		"pull docker.io/library/docker: not found":                                                    "pull docker.io/library/docker: not found",
-	} {
-		if got := rebrandError(in); got != want {
-			t.Errorf("got  %s\nwant %s", got, want)
-		}
-	}
-}
-
-func TestExitCode(t *testing.T) {
-	for _, c := range []struct {
-		err  error
-		want int
-	}{
-		{nil, 0},
-		{errors.New("x"), 1},
-		{cli.StatusError{StatusCode: 126}, 126},
-		{fmt.Errorf("wrapped: %w", cli.StatusError{StatusCode: 3}), 3},
-		{signalError{2}, 130},
-		{fmt.Errorf("wait: %w", signalError{15}), 143},
-	} {
-		if got := exitCode(c.err); got != c.want {
-			t.Errorf("%v: %d, want %d", c.err, got, c.want)
-		}
-		if text := errorText(c.err); c.want > 128 && text != "" {
-			t.Errorf("%v: the user is told %q of a signal of its own", c.err, text)
-		}
-	}
-}
-
 func TestInfo(t *testing.T) {
 	t.Parallel()
 	const answer = `{"ID":"n1","Containers":3,"ContainersRunning":2,"ServerVersion":"1.2.3","Driver":"overlay","DriverStatus":[["Backing Filesystem","ext4"]],
 		"MemTotal":1073741824,"NCPU":2,"Labels":["a=b"],"Warnings":["WARNING: no swap"],
 		"Swarm":{"NodeID":"node1","NodeAddr":"10.0.0.1","LocalNodeState":"active","ControlAvailable":true,"Nodes":1,"Managers":1,
 		"Cluster":{"ID":"c1"},"RemoteManagers":[{"NodeID":"node1","Addr":"10.0.0.1:2377"}]}}`
-	d := startDaemon(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, answer) })
-	env := []string{envHost + "=" + d.socket}
+	d := daemontest.Start(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, answer) })
+	env := []string{connection.EnvHost + "=" + d.Socket}
 	for _, args := range [][]string{{"info"}, {"system", "info"}} {
 		stdout, stderr, code := runSatl(t, env, args...)
 		for _, want := range []string{
@@ -429,23 +307,7 @@ func TestInfo(t *testing.T) {
 	if _, stderr, code := runSatl(t, env, "info", "--format", "{{"); code != 64 || !strings.Contains(stderr, "template parsing error") {
 		t.Errorf("exit %d, stderr %s", code, stderr)
 	}
-	if _, stderr, code := runSatl(t, []string{envHost + "=/nonexistent"}, "info"); code != 1 || !strings.Contains(stderr, "Cannot connect to satld") {
+	if _, stderr, code := runSatl(t, []string{connection.EnvHost + "=/nonexistent"}, "info"); code != 1 || !strings.Contains(stderr, "Cannot connect to satld") {
 		t.Errorf("exit %d, stderr %s", code, stderr)
-	}
-}
-
-// Docker's variables are removed, but not registry logins.
-func TestUnsetIgnored(t *testing.T) {
-	var dropped []string
-	unsetIgnored(func(name string) error { dropped = append(dropped, name); return nil })
-	for _, name := range []string{"DOCKER_CONTEXT", "DOCKER_CONTENT_TRUST"} {
-		if !slices.Contains(dropped, name) {
-			t.Errorf("%s is kept", name)
-		}
-	}
-	for _, name := range []string{"DOCKER_CONFIG", "DOCKER_AUTH_CONFIG", "DOCKER_TLS_VERIFY", envHost} {
-		if slices.Contains(dropped, name) {
-			t.Errorf("%s is dropped", name)
-		}
 	}
 }

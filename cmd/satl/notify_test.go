@@ -6,11 +6,13 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"satld/cmd/satl/internal/daemontest"
 )
 
 func TestNotifyRefusesBadArguments(t *testing.T) {
 	const url = "https://receiver.test/s3cret"
-	d := startDaemon(t, nil)
+	d := daemontest.Start(t, nil)
 	for args, want := range map[string]string{
 		"mute web":                     "is no duration",
 		"set":                          "either a URL or --url-file",
@@ -20,7 +22,7 @@ func TestNotifyRefusesBadArguments(t *testing.T) {
 		"heartbeat --interval 0 " + url:           "between 1s and 24h",
 		"rm " + url:                               "webhook, heartbeat or both",
 	} {
-		_, stderr, code := runSatl(t, nil, strings.Fields("-H unix://"+d.socket+" notify "+args)...)
+		_, stderr, code := runSatl(t, nil, strings.Fields("-H unix://"+d.Socket+" notify "+args)...)
 		if code == 0 || !strings.Contains(stderr, want) || strings.Contains(stderr, "s3cret") {
 			t.Errorf("%s: exit code %d and %q, want %q", args, code, stderr, want)
 		}

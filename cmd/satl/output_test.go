@@ -18,20 +18,23 @@ import (
 	"github.com/docker/docker/pkg/stdcopy"
 
 	"satld/api/satl"
+	"satld/cmd/satl/internal/connection"
+	"satld/cmd/satl/internal/daemontest"
+	"satld/cmd/satl/internal/exit"
 )
 
 func TestOutputCannotControlTheTerminal(t *testing.T) {
 	t.Parallel()
 	const raw, shown = "a\x1b[2J\nb", `a\x1b[2J b`
 	app, budget := satl.App{Name: raw, Rule: raw}, satl.Budget{Text: raw}
-	record, err := json.Marshal(failedRecord{raw, raw, raw})
+	record, err := json.Marshal(map[string]string{"state": raw, "step": raw, "detail": raw})
 	if err != nil {
 		t.Fatal(err)
 	}
 	problem := satl.Problem{Kind: satl.Exits, Cause: raw, Advice: raw, Evidence: []string{raw}, Console: []string{raw}, LastWords: raw, Task: raw, Node: raw}
-	status := statusOf(0, down(raw, problem), satl.Diagnosis{Name: raw, Image: raw, State: satl.Healthy, Rollout: &satl.Rollout{Message: raw}})
+	status := daemontest.StatusOf(0, daemontest.Down(raw, problem), satl.Diagnosis{Name: raw, Image: raw, State: satl.Healthy, Rollout: &satl.Rollout{Message: raw}})
 	status.Problems = []string{raw}
-	d, _ := answering(t, map[string]any{
+	d, _ := daemontest.Answering(t, map[string]any{
 		"GET /satl/v1/status":  status,
 		"GET /satl/v1/volumes": []satl.Volume{{Name: "data", Node: raw, Labels: map[string]string{"a": raw}, Problem: raw}},
 		"GET /satl/v1/apps":    []satl.App{app}, "GET /satl/v1/apps/shop": app,
@@ -42,19 +45,19 @@ func TestOutputCannotControlTheTerminal(t *testing.T) {
 		}}},
 	})
 	for _, line := range []string{"apps", "apps -q", "apps shop", "health web", "health explain web", "service versions --reports web", "status", "status web", "volume ls"} {
-		stdout, stderr, _ := runSatl(t, []string{envHost + "=" + d.socket}, strings.Fields(line)...)
+		stdout, stderr, _ := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, strings.Fields(line)...)
 		if out := stdout + stderr; !strings.Contains(out, shown) || strings.Contains(out, "\x1b") || strings.Contains(out, "\nb") {
 			t.Errorf("satl %s: %q", line, out)
 		}
 	}
-	if got := errorText(fmt.Errorf("no such file: %s", raw)); got != `no such file: a\x1b[2J`+"\nb" {
+	if got := exit.ErrorText(fmt.Errorf("no such file: %s", raw)); got != `no such file: a\x1b[2J`+"\nb" {
 		t.Errorf("error: %q", got)
 	}
 }
 
 func TestImagesSubcommands(t *testing.T) {
 	t.Parallel()
-	d, _ := answering(t, map[string]any{
+	d, _ := daemontest.Answering(t, map[string]any{
 		"GET /images/json":     []image.Summary{{ID: "sha256:1", RepoTags: []string{"app:1"}}},
 		"GET /images/app/json": image.InspectResponse{ID: "sha256:1"},
 		"DELETE /images/app":   []image.DeleteResponse{{Untagged: "app:1"}},
@@ -80,7 +83,7 @@ func inShop(t *testing.T) {
 
 func TestFirstDeploymentPrintsWarnings(t *testing.T) {
 	inShop(t)
-	d, _ := answering(t, map[string]any{
+	d, _ := daemontest.Answering(t, map[string]any{
 		"GET /info": system.Info{Swarm: swarm.Info{ControlAvailable: true}}, "GET /services": []swarm.Service{}, "GET /networks": []string{},
 		"POST /satl/v1/stacks/check": nil, "POST /networks/create": struct{}{},
 		"POST /satl/v1/stacks/shop/deploys": satl.DeployStarted{StackWarnings: satl.StackWarnings{Warnings: []string{"it has no healthcheck"}}},
@@ -101,8 +104,8 @@ func TestComposeLogsAreAligned(t *testing.T) {
 		services, tasks, objects["/services/"+id], objects["/tasks/"+id] = append(services, s), append(tasks, task), s, task
 	}
 	objects["/services"], objects["/nodes"], objects["/nodes/n"] = services, []swarm.Node{node}, node
-	d := startDaemon(t, func(w http.ResponseWriter, r *http.Request) {
-		path := versioned.ReplaceAllString(r.URL.Path, "")
+	d := daemontest.Start(t, func(w http.ResponseWriter, r *http.Request) {
+		path := daemontest.Versioned.ReplaceAllString(r.URL.Path, "")
 		id, logs := strings.CutSuffix(strings.TrimPrefix(path, "/services/"), "/logs")
 		var line bytes.Buffer
 		switch {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
+
+	"satld/cmd/satl/internal/cmdtree"
 )
 
 // hasLine reports whether a line such as "satl volume ls -f --filter VALUE" describes a command
@@ -18,7 +20,7 @@ func hasLine(root *cobra.Command, line string) bool {
 	path, _, _ := strings.Cut(line, " -")
 	c := root
 	if path != root.Name() {
-		c = find(root, strings.TrimPrefix(path, root.Name()))
+		c = cmdtree.Find(root, strings.TrimPrefix(path, root.Name()))
 	}
 	if c == nil || path == line {
 		return c != nil

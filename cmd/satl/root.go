@@ -14,6 +14,20 @@ import (
 	cliflags "github.com/docker/cli/cli/flags"
 	"github.com/spf13/cobra"
 
+	"satld/cmd/satl/internal/cmdtree"
+	"satld/cmd/satl/internal/command/compose"
+	"satld/cmd/satl/internal/command/container"
+	"satld/cmd/satl/internal/command/health"
+	"satld/cmd/satl/internal/command/image"
+	"satld/cmd/satl/internal/command/monitor"
+	"satld/cmd/satl/internal/command/node"
+	"satld/cmd/satl/internal/command/service"
+	"satld/cmd/satl/internal/command/stack"
+	"satld/cmd/satl/internal/command/swarm"
+	"satld/cmd/satl/internal/command/system"
+	"satld/cmd/satl/internal/command/volume"
+	"satld/cmd/satl/internal/connection"
+	"satld/cmd/satl/internal/rebrand"
 	"satld/internal/util/release"
 )
 
@@ -51,116 +65,62 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	root.SetVersionTemplate("satl version {{.Version}}\n")
 	root.Annotations = nil // links to docker's documentation
 	setGlobalFlags(root)
-	commands.AddCommands(root, unixDevices{docker})
-	reconnect := addHostFlag(root, docker, options)
+	commands.AddCommands(root, container.UnixDevices{DockerCli: docker})
+	reconnect := connection.AddHostFlag(root, docker, options)
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		if err := reconnect(); err != nil {
 			return err
 		}
-		if err := dialOverSSH(docker); err != nil {
+		if err := connection.DialOverSSH(docker, userAgent()); err != nil {
 			return err
 		}
 		return checkSupported(cmd, docker)
 	}
 
-	use := newContextUse(docker, find(root, "context use").ValidArgsFunction)
+	use := connection.NewContextUse(docker, cmdtree.Find(root, "context use").ValidArgsFunction)
 	for _, path := range slices.Concat(removed, replaced) {
-		remove(root, path)
+		cmdtree.Remove(root, path)
 	}
-	find(root, "context").AddCommand(use)
-	root.AddCommand(newInfo(docker))
-	find(root, "system").AddCommand(newInfo(docker))
-	health := newHealth(docker)
-	health.SetUsageTemplate(usageWithArgs.Replace(root.UsageTemplate()))
-	root.AddCommand(health, newStatus(docker), newIncidents(docker), newNotify(docker), newDashboard(docker), newApps(docker), newReady(docker), newUnready(docker))
-	find(root, "service").AddCommand(newVersions(docker), newPromote(docker), newServiceRun(docker))
-	find(root, "stack").AddCommand(namingStack(root, newStackVersions(docker)), namingStack(root, newStackRollback(docker)))
-	find(root, "swarm").AddCommand(newBackup(docker))
-	find(root, "node").AddCommand(newDrain(docker))
-	addSatLCommands(root, docker)
-	addVolumeCommands(root, docker)
-	addWaitTimeout(root, docker)
-	addRollbackTarget(root, docker)
-	leaveOrderUnset(root, docker)
-	markOrderChosen(root, docker)
-	pinServiceImages(root, docker)
-	addLabelFlags(root, docker)
+	cmdtree.Find(root, "context").AddCommand(use)
+	system.AddCommands(root, docker, version)
+	health.AddCommands(root, docker)
+	monitor.AddCommands(root, docker)
+	service.AddCommands(root, docker)
+	stack.AddCommands(root, docker)
+	compose.AddCommands(root, docker, version)
+	swarm.AddCommands(root, docker)
+	node.AddCommands(root, docker)
+	volume.AddCommands(root, docker)
+	image.AddCommands(root, docker)
+	container.ConfineCopy(root, docker)
+
+	// These come last: they need the commands of the groups, or wrap what the groups have wrapped.
 	groupServiceFlags(root, docker)
-	addVolumeFlags(root)
-	confineCopy(root, docker)
-	extendBuild(root, docker)
-	extendPush(root, docker)
-	extendImport(root, docker)
-	addHealthDetails(root, docker)
 	escapeOutput(root, docker)
-	replaceStackDeploy(root, docker)
-	replaceStackConfig(root, docker)
-	rebrandHints(root, docker)
+	rebrand.Hints(root, docker)
 	completeServices(root)
-	visit(root, func(c *cobra.Command) {
+	cmdtree.Visit(root, func(c *cobra.Command) {
 		c.DisableFlagsInUseLine = true
-		rebrandHelp(c)
+		rebrand.Help(c)
 		hideUnsupported(c)
 	})
 	return root, options
 }
 
-// usageWithArgs makes docker's usage template show the arguments of a command that
-// also has subcommands.
-var usageWithArgs = strings.NewReplacer(
-	"{{- if not .HasSubCommands}}  {{.UseLine}}{{end}}", `{{- "  "}}{{.UseLine}}`,
-	"{{- if .HasSubCommands}}  {{ .CommandPath}}", `{{- if .HasSubCommands}}{{"\n        "}}{{ .CommandPath}}`,
-)
-
 // setGlobalFlags adapts docker's global flags.
 func setGlobalFlags(root *cobra.Command) {
 	root.Flags().BoolP("version", "v", false, "Print version information and quit")
 	host := root.Flags().Lookup("host")
-	host.Usage, host.DefValue = fmt.Sprintf("Daemon to connect to: a socket, ssh:// or tcp:// (overrides %s)", envHost), defaultHost
-	root.Flags().Lookup("context").Usage = fmt.Sprintf("Context to connect to (overrides %s and %s)", envHost, envContext)
+	host.Usage, host.DefValue = fmt.Sprintf("Daemon to connect to: a socket, ssh:// or tcp:// (overrides %s)", connection.EnvHost), connection.DefaultHost
+	root.Flags().Lookup("context").Usage = fmt.Sprintf("Context to connect to (overrides %s and %s)", connection.EnvHost, connection.EnvContext)
 }
 
 // completeServices makes satl's own commands complete the names of services, as docker's do.
 func completeServices(root *cobra.Command) {
-	names := find(root, "service ps").ValidArgsFunction
-	visit(root, func(c *cobra.Command) {
+	names := cmdtree.Find(root, "service ps").ValidArgsFunction
+	cmdtree.Visit(root, func(c *cobra.Command) {
 		if c.ValidArgsFunction == nil && (strings.HasSuffix(c.Use, " SERVICE") || c.Name() == "status" || c.Name() == "promote") {
 			c.ValidArgsFunction = names
 		}
 	})
-}
-
-// remove removes a command from the tree.
-func remove(root *cobra.Command, path string) {
-	if c := find(root, path); c != nil {
-		c.Parent().RemoveCommand(c)
-	}
-}
-
-// find returns the command at a path such as "service create", or nil.
-func find(root *cobra.Command, path string) *cobra.Command {
-	c, rest, err := root.Find(strings.Fields(path))
-	if err != nil || len(rest) > 0 || !c.HasParent() {
-		return nil
-	}
-	return c
-}
-
-// visit calls do for a command and all its subcommands.
-func visit(c *cobra.Command, do func(*cobra.Command)) {
-	do(c)
-	for _, sub := range c.Commands() {
-		visit(sub, do)
-	}
-}
-
-// runBefore makes a command call prepare first, and run only if that succeeds.
-func runBefore(c *cobra.Command, prepare func(cmd *cobra.Command, args []string) error) {
-	inner := c.RunE
-	c.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := prepare(cmd, args); err != nil {
-			return err
-		}
-		return inner(cmd, args)
-	}
 }

@@ -8,6 +8,9 @@ import (
 	"testing"
 
 	"github.com/docker/cli/cli/command"
+
+	"satld/cmd/satl/internal/cmdtree"
+	"satld/cmd/satl/internal/daemontest"
 )
 
 // TestSatLCommands looks up every command and flag in SatL's documentation. A line of the file is a
@@ -24,7 +27,7 @@ func TestSatLCommands(t *testing.T) {
 	root, _ := newRoot(docker)
 	for line := range strings.Lines(string(data)) {
 		path, flags, _ := strings.Cut(strings.TrimSpace(line), ":")
-		c := find(root, path)
+		c := cmdtree.Find(root, path)
 		if c == nil {
 			t.Errorf("no command satl %s", path)
 			continue
@@ -46,17 +49,17 @@ func TestSatLCommands(t *testing.T) {
 
 func TestHostInServiceCreate(t *testing.T) {
 	t.Parallel()
-	other, _ := answering(t, nil)
-	d, body := answering(t, map[string]any{"POST /services/create": map[string]string{"ID": "svc"}})
+	other, _ := daemontest.Answering(t, nil)
+	d, body := daemontest.Answering(t, map[string]any{"POST /services/create": map[string]string{"ID": "svc"}})
 	expect(t, other, 0, []string{"svc"}, nil,
-		"service", "create", "-d", "--no-resolve-image", "--host", "unix://"+d.socket, "--host", "db:192.0.2.1", "app:1")
+		"service", "create", "-d", "--no-resolve-image", "--host", "unix://"+d.Socket, "--host", "db:192.0.2.1", "app:1")
 	if got := body("POST /services/create"); !strings.Contains(got, `"Hosts":["192.0.2.1 db"]`) {
 		t.Errorf("spec %s", got)
 	}
 }
 
 func TestStackFindsFile(t *testing.T) {
-	d, _ := answering(t, nil)
+	d, _ := daemontest.Answering(t, nil)
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("compose.yaml", []byte("name: shop\nservices: {web: {image: 'app:1'}}\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -67,7 +70,7 @@ func TestStackFindsFile(t *testing.T) {
 func TestAutolockValue(t *testing.T) {
 	t.Parallel()
 	locked := map[string]any{"Spec": map[string]any{"EncryptionConfig": map[string]bool{"AutoLockManagers": true}}}
-	d, body := answering(t, map[string]any{"GET /swarm": locked, "POST /swarm/update": struct{}{}})
+	d, body := daemontest.Answering(t, map[string]any{"GET /swarm": locked, "POST /swarm/update": struct{}{}})
 	for _, value := range []string{"true", "false"} {
 		expect(t, d, 0, nil, nil, "swarm", "update", "--autolock", value)
 		if got := body("POST /swarm/update"); !strings.Contains(got, `"AutoLockManagers":`+value) {

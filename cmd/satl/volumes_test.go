@@ -9,22 +9,23 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/docker/cli/cli/command/formatter"
 	volumetypes "github.com/docker/docker/api/types/volume"
 
 	"satld/api/satl"
-	"satld/volume"
+	"satld/cmd/satl/internal/connection"
+	"satld/cmd/satl/internal/daemontest"
 )
 
 func TestVolumeList(t *testing.T) {
 	t.Parallel()
 	last := time.Now().Add(-130 * time.Minute)
-	d, _ := answering(t, map[string]any{"GET /satl/v1/volumes": []satl.Volume{
+	d, _ := daemontest.Answering(t, map[string]any{"GET /satl/v1/volumes": []satl.Volume{
 		{Name: "shop_data", NodeID: "id1", Node: "n1", Size: 1500000, Labels: map[string]string{"tier": "db", "a": "b"}, Snapshots: 3, Last: &last,
 			Users: []satl.VolumeUser{{Name: "shop_db.1", Running: true}, {Name: "backup"}, {Name: "shop_db.1"}}},
 		{Name: "old", NodeID: "id2", Node: "n2", Size: -1, Problem: "node n2 is down: start it"},
@@ -51,12 +52,12 @@ func TestVolumeList(t *testing.T) {
 		for i := range args {
 			args[i] = strings.ReplaceAll(args[i], "\x00", " ")
 		}
-		stdout, stderr, code := runSatl(t, []string{envHost + "=" + d.socket}, append([]string{"volume", "ls"}, args...)...)
+		stdout, stderr, code := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, append([]string{"volume", "ls"}, args...)...)
 		if code != 0 || stdout != c.want || stderr != "" {
 			t.Errorf("volume ls %s: exit %d\n%q, want\n%q\nstderr: %s", c.args, code, stdout, c.want, stderr)
 		}
 	}
-	stdout, _, _ := runSatl(t, []string{envHost + "=" + d.socket}, "volume", "ls", "--format", "json", "-f", "name=shop")
+	stdout, _, _ := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, "volume", "ls", "--format", "json", "-f", "name=shop")
 	var shown map[string]string
 	if err := json.Unmarshal([]byte(stdout), &shown); err != nil || shown["Name"] != "shop_data" || shown["Driver"] != "local" {
 		t.Errorf("--format json: %v\n%s", err, stdout)
@@ -74,13 +75,16 @@ func TestVolumeListHasDockersFormats(t *testing.T) {
 	if err := json.Unmarshal([]byte(docker.String()), &fields); err != nil || len(fields) == 0 {
 		t.Fatalf("%s: %v", &docker, err)
 	}
-	d, _ := answering(t, map[string]any{"GET /satl/v1/volumes": []satl.Volume{{Name: "data", Mountpoint: "/v/data", Users: []satl.VolumeUser{{}}}}})
+	d, _ := daemontest.Answering(t, map[string]any{"GET /satl/v1/volumes": []satl.Volume{{Name: "data", Mountpoint: "/v/data", Users: []satl.VolumeUser{{}}}}})
 	var keys []string
+	var columns string
 	for field := range fields {
 		keys = append(keys, `"`+field+`":`)
-		if volumeHeader[field] == "" {
-			t.Errorf("%s has no header", field)
-		}
+		columns += "{{." + field + "}}|"
+	}
+	stdout, stderr, code := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, "volume", "ls", "--format", "table "+columns)
+	if header, _, _ := strings.Cut(stdout, "\n"); code != 0 || len(regexp.MustCompile(`[A-Z]\|`).FindAllString(header, -1)) != len(fields) {
+		t.Errorf("one of %s has no header: %s%s", columns, stdout, stderr)
 	}
 	expect(t, d, 0, keys, nil, "volume", "ls", "--format", "json")
 	expect(t, d, 0, []string{"/v/data local 1\n"}, nil, "volume", "ls", "--format", "{{.Mountpoint}} {{.Scope}} {{.Links}}")
@@ -96,19 +100,19 @@ func TestVolumeListHasDockersFormats(t *testing.T) {
 func TestVolumeListOfWorker(t *testing.T) {
 	t.Parallel()
 	limit := map[string]string{"size": "10g"}
-	d, _ := answering(t, map[string]any{"GET /satl/v1/volumes": []satl.Volume{
+	d, _ := daemontest.Answering(t, map[string]any{"GET /satl/v1/volumes": []satl.Volume{
 		{Name: "data", Size: 1 << 30, Options: limit, Warnings: []string{"the last scheduled snapshot failed: no space left"}}, {Name: "new", Size: -1, Options: limit},
 	}})
-	d.swarm = "active/worker"
+	d.Swarm = "active/worker"
 	expect(t, d, 0, []string{"1.074GB / 10.74GB ", " warning\n", " - / 10.74GB ", " ready\n"},
 		[]string{"this node is a worker: only its own volumes are shown\n", "data: the last scheduled snapshot failed: no space left\n"}, "volume", "ls")
-	d.swarm = "active/manager"
+	d.Swarm = "active/manager"
 	expect(t, d, 0, []string{"data\nnew\n"}, nil, "volume", "ls", "-q")
 }
 
 func TestVolumeSnapshotCommands(t *testing.T) {
 	t.Parallel()
-	d, body := answering(t, map[string]any{
+	d, body := daemontest.Answering(t, map[string]any{
 		"POST /satl/v1/volumes/data/snapshots": satl.VolumeSnapshot{Name: "before-update"},
 		"GET /satl/v1/volumes/data/snapshots": []satl.VolumeSnapshot{
 			{Name: "before-update", Created: time.Now().Add(-190 * time.Minute)}, {Name: "daily-1", Created: time.Now(), Schedule: "daily"}},
@@ -140,7 +144,7 @@ func TestVolumeSnapshotCommands(t *testing.T) {
 
 func TestVolumeCreateWithSchedule(t *testing.T) {
 	t.Parallel()
-	d, body := answering(t, map[string]any{"POST /volumes/create": map[string]string{"Name": "data"}})
+	d, body := daemontest.Answering(t, map[string]any{"POST /volumes/create": map[string]string{"Name": "data"}})
 	expect(t, d, 0, []string{"data\n"}, nil, "volume", "create", "--snapshots", "hourly:24,daily:7", "--label", "a=b", "data")
 	var sent struct{ Labels map[string]string }
 	if err := json.Unmarshal([]byte(body("POST /volumes/create")), &sent); err != nil || len(sent.Labels) != 2 || sent.Labels["satl.volume.snapshots"] != "hourly:24,daily:7" {
@@ -157,7 +161,7 @@ func TestVolumeProgress(t *testing.T) {
 		"/satl/v1/volumes/idle/move":     {{Done: true}},
 		"/satl/v1/volumes/lost/move":     {{Status: "copying"}},
 	}
-	d := startDaemon(t, func(w http.ResponseWriter, r *http.Request) {
+	d := daemontest.Start(t, func(w http.ResponseWriter, r *http.Request) {
 		if node := r.URL.Query().Get("node"); node != "n 1" && strings.Contains(r.URL.Path, "/data/") {
 			t.Errorf("%s: node %q", r.URL, node)
 		}
@@ -175,39 +179,16 @@ func TestVolumeProgress(t *testing.T) {
 		{[]string{"move", "idle", "n2"}, 0, "idle\n", ""},
 		{[]string{"move", "lost", "n2"}, 1, "", "copying\nsatld stopped answering: 'satl volume ls' shows where the volume is\n"},
 	} {
-		stdout, stderr, code := runSatl(t, []string{envHost + "=" + d.socket}, append([]string{"volume"}, c.args...)...)
+		stdout, stderr, code := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, append([]string{"volume"}, c.args...)...)
 		if code != c.code || stdout != c.stdout || stderr != c.stderr {
 			t.Errorf("volume %q: exit %d, want %d\nstdout: %q, want %q\nstderr: %q, want %q", c.args, code, c.code, stdout, c.stdout, stderr, c.stderr)
 		}
 	}
-	var terminal strings.Builder
-	stream := `{"Status":"copying"}{"Bytes":2000000}{"Status":"stopping tasks"}{"Done":true}`
-	if _, err := showProgress(&terminal, true, strings.NewReader(stream)); err != nil || terminal.String() != "\r\x1b[Kcopying\r\x1b[Kcopying 2MB\n\r\x1b[Kstopping tasks\n" {
-		t.Errorf("on a terminal: %q, %v", terminal.String(), err)
-	}
-}
-
-// A log shows every 10 seconds how much was copied.
-func TestVolumeProgressInFile(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		lines, stream := io.Pipe()
-		go func() {
-			for i := range 25 {
-				fmt.Fprintf(stream, `{"Status":"copying","Bytes":%d}`, 1+i*1000000)
-				time.Sleep(time.Second)
-			}
-			fmt.Fprint(stream, `{"Done":true}`)
-		}()
-		var out strings.Builder
-		if _, err := showProgress(&out, false, lines); err != nil || out.String() != "copying\ncopying 10MB\ncopying 20MB\n" {
-			t.Errorf("%q, %v", out.String(), err)
-		}
-	})
 }
 
 func TestVolumeCommandsOfNode(t *testing.T) {
 	t.Parallel()
-	d, _ := answering(t, map[string]any{
+	d, _ := daemontest.Answering(t, map[string]any{
 		"GET /satl/v1/volumes/data":    volumetypes.Volume{Name: "data", Mountpoint: "/x"},
 		"DELETE /satl/v1/volumes/data": nil, "DELETE /satl/v1/volumes/busy": 409,
 	})
@@ -216,7 +197,7 @@ func TestVolumeCommandsOfNode(t *testing.T) {
 	expect(t, d, 1, []string{"data\n"}, []string{"it is refused\n", "no such thing\n", "the name is empty"}, "volume", "rm", "--node", "n2", "busy", "none", "", "data")
 	for args, want := range map[string]string{"": "", "--node n2": "node=n2", "--node n2 -f": "force=1&node=n2"} {
 		query := make(chan string, 1)
-		d := startDaemon(t, func(_ http.ResponseWriter, r *http.Request) { query <- r.URL.RawQuery })
+		d := daemontest.Start(t, func(_ http.ResponseWriter, r *http.Request) { query <- r.URL.RawQuery })
 		expect(t, d, 0, []string{"data\n"}, nil, append([]string{"volume", "rm", "data"}, strings.Fields(args)...)...)
 		if got := <-query; got != want {
 			t.Errorf("volume rm %s: query %q, want %q", args, got, want)
@@ -228,7 +209,7 @@ func TestVolumeCommandsOfNode(t *testing.T) {
 func TestVolumeExportAndImport(t *testing.T) {
 	t.Parallel()
 	imported := make(chan string, 1)
-	d := startDaemon(t, func(w http.ResponseWriter, r *http.Request) {
+	d := daemontest.Start(t, func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/satl/v1/volumes/data/export":
 			fmt.Fprint(w, "archive of ", r.URL.Query().Get("snapshot"))
@@ -270,24 +251,15 @@ func TestVolumeExportAndImport(t *testing.T) {
 	expect(t, d, 1, nil, []string{dir + " is a directory, not an archive: run tar -C " + dir + " -c . | satl volume import new -\n"}, "volume", "import", "new", dir)
 }
 
-func TestVolumeFlagsSetKnownLabels(t *testing.T) {
-	values := map[string]string{"schedule": "daily:7", "duration": "5s", "command": "true"}
-	for _, f := range volumeFlags {
-		if err := volume.CheckLabels(map[string]string{f.label: values[f.value]}, nil); err != nil {
-			t.Errorf("--%s: %v", f.name, err)
-		}
-	}
-}
-
 // Docker's flags for CSI volumes work as on a daemon that has none.
 func TestClusterVolumeFlags(t *testing.T) {
 	t.Parallel()
 	data := map[string]string{"Name": "data"}
-	d, body := answering(t, map[string]any{
+	d, body := daemontest.Answering(t, map[string]any{
 		"GET /volumes": map[string]any{"Volumes": []any{data}}, "GET /satl/v1/volumes/data": data, "POST /satl/v1/volumes/data/update": data,
 	})
 	for flag, want := range map[string]string{"--quiet=false": "VOLUME NAME   GROUP     DRIVER    AVAILABILITY   STATUS\n", "-q": ""} {
-		if out, stderr, code := runSatl(t, []string{envHost + "=" + d.socket}, "volume", "ls", "--cluster", flag); out != want || code != 0 {
+		if out, stderr, code := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, "volume", "ls", "--cluster", flag); out != want || code != 0 {
 			t.Errorf("volume ls --cluster %s: exit %d, %q, want %q\n%s", flag, code, out, want, stderr)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"satld/test/internal/schedule"
 )
 
-// stopOrStart changes a spec as cmd/satl/compose_lifecycle.go does.
+// stopOrStart changes a spec as cmd/satl/internal/command/compose/lifecycle.go does.
 func (o *Operator) stopOrStart(ctx context.Context, s schedule.Step) error {
 	stored, err := o.named(ctx, cmp.Or(s.Service, JobName))
 	if err != nil {

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package compose implements `satl compose`, which runs a Compose project as a stack.
+package compose
+
+import (
+	"github.com/docker/cli/cli"
+	"github.com/docker/cli/cli/command"
+	"github.com/spf13/cobra"
+
+	"satld/cmd/satl/compose"
+	"satld/cmd/satl/internal/command/stack"
+)
+
+// AddCommands adds `satl compose`. version is that of the client.
+func AddCommands(root *cobra.Command, docker *command.DockerCli, version string) {
+	root.AddCommand(newCompose(docker, version))
+}
+
+// projectCommand is the body of a command of `satl compose`.
+type projectCommand func(cmd *cobra.Command, source *compose.Source, args []string) error
+
+// inProject returns a RunE that first finds the project.
+type inProject func(projectCommand) func(*cobra.Command, []string) error
+
+// newCompose returns `satl compose`. As in SatL, it runs a project as a stack.
+func newCompose(docker *command.DockerCli, version string) *cobra.Command {
+	var o compose.Options
+	group := &cobra.Command{
+		Use:   "compose",
+		Short: "Run a Compose file as a stack, under the name of its project",
+		Args:  cli.NoArgs,
+		RunE:  command.ShowHelp(docker.Err()),
+	}
+	flags := group.PersistentFlags()
+	flags.StringArrayVarP(&o.Files, "file", "f", nil, "Compose files (default: compose.yaml or another usual name, and its override, here or in a parent directory)")
+	flags.StringVarP(&o.Name, "project-name", "p", "", "Project name (default: COMPOSE_PROJECT_NAME, the name in the file, or that of its directory)")
+	flags.StringVar(&o.Dir, "project-directory", "", "Directory for relative paths in the file (default: that of the file)")
+	flags.StringArrayVar(&o.EnvFiles, "env-file", nil, "Files with variables (default: .env in the project's directory)")
+	flags.StringArrayVar(&o.Profiles, "profile", nil, "Profiles to activate (default: COMPOSE_PROFILES)")
+	project := func(run projectCommand) func(*cobra.Command, []string) error {
+		return func(cmd *cobra.Command, args []string) error {
+			source, err := o.Find(docker.In())
+			if err != nil {
+				return err
+			}
+			return run(cmd, source, args)
+		}
+	}
+
+	file := flags.Lookup("file")
+	group.AddCommand(
+		newComposeUp(docker, project), newComposeDown(docker, project), newComposeRemove(docker, project, file),
+		newComposeStop(docker, project), newComposeKill(docker, project), newComposeStart(docker, project), newComposeRestart(docker, project),
+		forProject(project, stack.NewVersions(docker)), forProject(project, stack.NewRollback(docker)),
+		newComposeBuild(docker, project), newComposePull(docker, project), newComposeImages(docker, project),
+		newComposeRun(docker, project), newComposeExec(docker, project), newComposeCopy(docker, project),
+		newComposePS(docker, project), newComposeTop(docker, project), newComposeLogs(docker, project, file),
+		newComposeConfig(docker, project), newComposeList(docker), newComposeVersion(docker, file, version),
+	)
+	return group
+}
+
+// forProject gives a command of `satl stack` the name of the Compose project as its argument.
+func forProject(project inProject, cmd *cobra.Command) *cobra.Command {
+	run := cmd.RunE
+	cmd.Args = cli.NoArgs
+	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, _ []string) error {
+		return run(cmd, []string{source.Name})
+	})
+	return cmd
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package compose
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/docker/cli/cli/command"
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/spf13/cobra"
+
+	"satld/cmd/satl/compose"
+	"satld/cmd/satl/internal/cmdtree"
+	"satld/cmd/satl/internal/deploy"
+	"satld/cmd/satl/internal/deployment"
+	"satld/cmd/satl/internal/lifecycle"
+	"satld/cmd/satl/internal/projectimage"
+)
+
+// composeDown is one run of `satl compose down`.
+type composeDown struct {
+	docker           command.Cli
+	volumes, orphans bool
+	timeout          stopTimeout
+}
+
+// newComposeDown returns `satl compose down`.
+func newComposeDown(docker command.Cli, project inProject) *cobra.Command {
+	d := &composeDown{docker: docker}
+	cmd := &cobra.Command{Use: "down [OPTIONS] [SERVICE...]", Short: "Remove the services and networks of the project", RunE: project(d.run)}
+	cmd.Flags().BoolVarP(&d.volumes, "volumes", "v", false, "Also delete the project's own volumes and their snapshots, on all nodes")
+	cmd.Flags().BoolVar(&d.orphans, "remove-orphans", false, "Remove the services that the file no longer has even with SERVICE, and with --volumes spare no volume for them")
+	d.timeout = addStopTimeout(cmd)
+	return cmd
+}
+
+func (d *composeDown) run(cmd *cobra.Command, source *compose.Source, names []string) error {
+	ctx := cmd.Context()
+	p, loadErr := loadQuietly(ctx, source, names...)
+	if loadErr != nil && d.volumes {
+		return fmt.Errorf("nothing was removed: --volumes needs the project's file: %w", loadErr)
+	}
+	addsOrphans := d.orphans && len(names) > 0
+	if loadErr != nil && addsOrphans {
+		return fmt.Errorf("nothing was removed: --remove-orphans needs the project's file: %w", loadErr)
+	}
+	if err := checkSharedName(ctx, d.docker, source, p, d.volumes); err != nil {
+		return fmt.Errorf("nothing was removed: %w", err)
+	}
+	selected, err := selectNamed(ctx, d.docker, source, names)
+	if err != nil {
+		return err
+	}
+	if named := selected.Has; addsOrphans {
+		selected.Has = func(key string) bool { return named(key) || !p.Defines(key) }
+	}
+	var removed []swarm.Service
+	err = d.timeout.during(ctx, selected, func() (err error) {
+		removed, err = removeServices(ctx, selected, p)
+		return err
+	})
+	if err == nil {
+		err = d.removeRest(cmd, source.Name, len(removed) > 0)
+	}
+	if err != nil || !d.volumes {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	if len(names) > 0 { // the volumes of their dependencies stay
+		p = p.Only(selected.Has)
+	}
+	gone := d.sort(p, removed)
+	gone.Partial = len(names) > 0
+	return selected.Daemon.RemoveVolumes(ctx, p.Name, deploy.MountedVolumes(p.Name, p.Stack), gone)
+}
+
+// removeServices removes the selected services so that the next `up` finds their images. p is nil without a valid file.
+func removeServices(ctx context.Context, selected lifecycle.Project, p *compose.Project) ([]swarm.Service, error) {
+	services, err := selected.Services(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range services {
+		selected.Daemon.KeepImage(ctx, s, p != nil && projectimage.AvoidsPulls(p, deploy.Key(s.Spec)))
+	}
+	return selected.Remove(ctx)
+}
+
+// removeRest removes the networks, secrets and configs of a stack that has no services left.
+func (d *composeDown) removeRest(cmd *cobra.Command, stack string, hadServices bool) error {
+	left, err := deployment.StackServices(cmd.Context(), d.docker, stack)
+	if err != nil || len(left) > 0 {
+		return err
+	}
+	if hadServices { // `stack rm` would say that it has found nothing
+		if has, err := deployment.DeployedProject(d.docker, stack).HasResources(cmd.Context()); !has {
+			return err
+		}
+	}
+	return cmdtree.RunOther(cmd, cmdtree.Find(cmd.Root(), "stack rm"), []string{stack}, "detach=false")
+}
+
+// sort returns the services that Docker Compose would remove too, and those that it would leave with their volumes.
+func (d *composeDown) sort(p *compose.Project, deployed []swarm.Service) (removed deploy.Removed) {
+	for _, s := range deployed {
+		if key := deploy.Key(s.Spec); p.Selects(key) || d.orphans && !p.Defines(key) {
+			removed.WithVolumes = append(removed.WithVolumes, s)
+		} else {
+			removed.Spared = append(removed.Spared, s)
+		}
+	}
+	return removed
+}

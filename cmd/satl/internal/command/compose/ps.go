@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package compose
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/docker/cli/cli/command"
+	"github.com/docker/cli/cli/command/idresolver"
+	"github.com/docker/cli/cli/command/task"
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/spf13/cobra"
+
+	"satld/cmd/satl/compose"
+	"satld/cmd/satl/internal/lifecycle"
+)
+
+// composePS is one run of `satl compose ps`.
+type composePS struct {
+	docker                        command.Cli
+	all, services, quiet, noTrunc bool
+	states                        []lifecycle.State
+}
+
+// newComposePS returns `satl compose ps`.
+func newComposePS(docker command.Cli, project inProject) *cobra.Command {
+	ps := &composePS{docker: docker}
+	cmd := &cobra.Command{Use: "ps [OPTIONS] [SERVICE...]", Short: "List the tasks of the project", RunE: project(ps.run)}
+	cmd.Flags().BoolVarP(&ps.all, "all", "a", false, "List each replica, running or not, without its earlier tasks")
+	cmd.Flags().BoolVar(&ps.noTrunc, "no-trunc", false, "Do not truncate output")
+	cmd.Flags().BoolVarP(&ps.quiet, "quiet", "q", false, "Only display task IDs; with SERVICE, --all or --status, container IDs")
+	cmd.Flags().BoolVar(&ps.services, "services", false, "Only display the names of the services")
+	cmd.Flags().Func("status", "List the replicas in a `state`: created, running or exited", ps.addState)
+	cmd.Flags().Func("filter", "The same as --status, as `status=STATE`", func(text string) error {
+		state, ok := strings.CutPrefix(text, "status=")
+		if !ok {
+			return errors.New("the only filter is status=STATE")
+		}
+		return ps.addState(state)
+	})
+	return cmd
+}
+
+func (ps *composePS) addState(text string) error {
+	switch state := lifecycle.State(text); state {
+	case lifecycle.Created, lifecycle.Running, lifecycle.Exited:
+		ps.states = append(ps.states, state)
+		return nil
+	}
+	return errors.New("the state must be created, running or exited")
+}
+
+func (ps *composePS) run(cmd *cobra.Command, source *compose.Source, names []string) error {
+	ctx := cmd.Context()
+	selected, err := selectNamed(ctx, ps.docker, source, names)
+	if err != nil {
+		return err
+	}
+	filtered := len(names) > 0 || len(ps.states) > 0
+	if !filtered && !ps.all && !ps.services { // scripts expect the history and the IDs of tasks here
+		tasks, err := selected.Tasks(ctx)
+		if err != nil {
+			return err
+		}
+		return ps.printTasks(ctx, tasks)
+	}
+	replicas, err := selected.Replicas(ctx)
+	if err != nil {
+		return err
+	}
+	replicas = slices.DeleteFunc(replicas, ps.hides)
+	switch {
+	case ps.quiet:
+		printDistinct(ps.docker.Out(), replicas, lifecycle.Task.ContainerID)
+	case ps.services:
+		printDistinct(ps.docker.Out(), replicas, lifecycle.Task.Key)
+	default:
+		return ps.printTasks(ctx, replicas)
+	}
+	return nil
+}
+
+func (ps *composePS) hides(t lifecycle.Task) bool {
+	state := lifecycle.StateOf(t.Task)
+	if len(ps.states) > 0 {
+		return !slices.Contains(ps.states, state)
+	}
+	return !ps.all && state != lifecycle.Running
+}
+
+func (ps *composePS) printTasks(ctx context.Context, tasks []lifecycle.Task) error {
+	var plain []swarm.Task
+	for _, t := range tasks {
+		plain = append(plain, t.Task)
+	}
+	format := task.DefaultFormat(ps.docker.ConfigFile(), ps.quiet)
+	return task.Print(ctx, ps.docker, plain, idresolver.New(ps.docker.Client(), false), !ps.noTrunc, ps.quiet, format)
+}

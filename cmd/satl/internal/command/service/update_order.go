@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package service
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/docker/cli/cli/command"
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/docker/docker/client"
+	"github.com/spf13/cobra"
+
+	"satld/cmd/satl/internal/apiclient"
+	"satld/cmd/satl/internal/cmdtree"
+	"satld/internal/model/preset"
+)
+
+// leaveOrderUnset keeps `service create` from filling in Docker's defaults beside other flags for updates. The
+// daemon would take them for the user's choice, and neither warn where they are risky nor apply the preset.
+func leaveOrderUnset(root *cobra.Command, docker *command.DockerCli) {
+	cmdtree.RunBefore(cmdtree.Find(root, "service create"), func(cmd *cobra.Command, _ []string) error {
+		return docker.Apply(command.WithAPIClient(withoutOrder{docker.Client(), cmd.Flags().Changed}))
+	})
+}
+
+type withoutOrder struct {
+	client.APIClient
+	given func(flag string) bool
+}
+
+// ServiceCreate implements client.ServiceAPIClient.
+func (c withoutOrder) ServiceCreate(ctx context.Context, spec swarm.ServiceSpec, o swarm.ServiceCreateOptions) (swarm.ServiceCreateResponse, error) {
+	for kind, config := range map[string]*swarm.UpdateConfig{"update": spec.UpdateConfig, "rollback": spec.RollbackConfig} {
+		if config == nil {
+			continue
+		}
+		if !c.given(kind + "-order") {
+			config.Order = ""
+		}
+		if !c.given(kind + "-failure-action") {
+			config.FailureAction = ""
+		}
+		if !c.given(kind+"-monitor") && c.hasPreset(ctx, spec) { // or else inspect would show none
+			config.Monitor = 0
+		}
+	}
+	return c.APIClient.ServiceCreate(ctx, spec, o)
+}
+
+func (c withoutOrder) hasPreset(ctx context.Context, spec swarm.ServiceSpec) bool {
+	if spec.Labels[preset.Label] != "" {
+		return preset.In(spec.Labels)
+	}
+	return apiclient.ClusterHasPreset(ctx, c)
+}
+
+// markOrderChosen makes the order of `service update --update-order` the user's. The daemon sees no
+// change if the preset has filled in the same one, and would still overrule it.
+func markOrderChosen(root *cobra.Command, docker *command.DockerCli) {
+	cmdtree.RunBefore(cmdtree.Find(root, "service update"), func(cmd *cobra.Command, _ []string) error {
+		if !cmd.Flags().Changed("update-order") {
+			return nil
+		}
+		return docker.Apply(command.WithAPIClient(withChosenOrder{docker.Client()}))
+	})
+}
+
+type withChosenOrder struct{ client.APIClient }
+
+// ServiceUpdate implements client.ServiceAPIClient.
+func (c withChosenOrder) ServiceUpdate(ctx context.Context, id string, v swarm.Version, spec swarm.ServiceSpec, o swarm.ServiceUpdateOptions) (swarm.ServiceUpdateResponse, error) {
+	others := slices.DeleteFunc(strings.Split(spec.Labels[preset.LabelFilled], ","), func(filled string) bool { return filled == preset.UpdateOrder })
+	if value := strings.Join(others, ","); value != "" {
+		spec.Labels[preset.LabelFilled] = value
+	} else {
+		delete(spec.Labels, preset.LabelFilled)
+	}
+	return c.APIClient.ServiceUpdate(ctx, id, v, spec, o)
+}

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package deployment
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	composetypes "github.com/docker/cli/cli/compose/types"
+
+	"satld/cmd/satl/compose"
+	"satld/internal/model/depends"
+)
+
+// checkProject returns an error if a service has no image, or cannot complete although others wait for that.
+func checkProject(p *compose.Project) error {
+	stages := p.Stages()
+	for _, s := range p.Stack.Services {
+		for _, stage := range stages {
+			if slices.Contains(stage.After, s.Name) && !canComplete(s.Deploy) {
+				return fmt.Errorf("services.%s: others wait until it has completed, so it cannot be global, always restart, or have a failure_action other than continue", s.Name)
+			}
+		}
+	}
+	return p.CheckImages()
+}
+
+func isJob(d composetypes.DeployConfig) bool { return strings.HasSuffix(d.Mode, "-job") }
+
+// canComplete reports whether a service in a Stage's After can end.
+func canComplete(d composetypes.DeployConfig) bool {
+	return isJob(d) || depends.IsMigration(d.Labels)
+}

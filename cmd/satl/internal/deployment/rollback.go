@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package deployment
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/containerd/errdefs"
+	"github.com/docker/cli/cli/command"
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/api/satl"
+	"satld/cmd/satl/internal/apiclient"
+	"satld/cmd/satl/internal/converge"
+	"satld/cmd/satl/internal/deploy"
+	"satld/cmd/satl/internal/output"
+	"satld/internal/model/progress"
+	"satld/internal/util/loop"
+)
+
+// StackRollback is one rollback of a stack.
+type StackRollback struct {
+	Docker  command.Cli
+	Stack   string
+	Detach  bool
+	Timeout timeLimit
+}
+
+// Run starts the rollback, and waits for it unless Detach is set.
+func (b StackRollback) Run(ctx context.Context, in satl.RollbackStack) error {
+	in.KeepAdded, in.Finish = !b.Detach, true
+	begun, err := b.send(ctx, in)
+	if err != nil {
+		return err
+	}
+	for _, warning := range begun.Warnings {
+		output.PrintLine(b.Docker.Err(), "WARNING: %s", warning)
+	}
+	if b.Detach {
+		output.PrintLine(b.Docker.Out(), "Stack %s returns to release %s in the background", b.Stack, fmt.Sprint(begun.Returns))
+		return nil
+	}
+	return b.finish(ctx, begun)
+}
+
+// watch follows the rollback with which the leader undoes a deploy.
+func (b StackRollback) watch(ctx context.Context, id string) error {
+	status, err := b.status(ctx, id)
+	if err != nil {
+		return fmt.Errorf("the outcome of the rollback is unknown: %w", err)
+	}
+	begun := satl.StackRolledBack{Returns: status.Returns, Finishes: true}
+	begun.Deploy, begun.Release, begun.IDs = id, status.Release, map[string]string{}
+	for _, s := range status.Services {
+		if s.Remove {
+			begun.Kept = append(begun.Kept, s.Name)
+		} else {
+			begun.Restored, begun.IDs[s.Name] = append(begun.Restored, s.Name), s.ID
+		}
+	}
+	b.announce(nil, begun.Restored)
+	for _, note := range status.Notes {
+		output.PrintLine(b.Docker.Err(), "WARNING: %s", note)
+	}
+	return b.finish(ctx, begun)
+}
+
+// finish waits until the stack is back.
+func (b StackRollback) finish(ctx context.Context, begun satl.StackRolledBack) error {
+	err := b.await(ctx, begun)
+	if begun.Finishes && ctx.Err() != nil {
+		output.PrintLine(b.Docker.Err(), "The rollback continues in the background. See: satl status %s", b.Stack)
+	}
+	if err != nil {
+		return err
+	}
+	if begun.Finishes {
+		b.announce(begun.Kept, nil)
+	} else if len(begun.Kept) > 0 { // a leader before satld 0.6.0 leaves these to the client
+		if err := b.awaitDrained(ctx); err != nil {
+			return err
+		}
+		if _, err := b.send(ctx, satl.RollbackStack{Release: begun.Returns, After: begun.Deploy}); err != nil {
+			return err
+		}
+	}
+	if begun.Returns == 0 {
+		output.PrintLine(b.Docker.Out(), "The services of this deploy are back at their earlier revisions")
+	} else {
+		output.PrintLine(b.Docker.Out(), "Stack %s is back at release %s", b.Stack, fmt.Sprint(begun.Returns))
+	}
+	return nil
+}
+
+func (b StackRollback) status(ctx context.Context, id string) (satl.DeployStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, apiclient.StatusTimeout)
+	defer cancel()
+	return NewDaemon(b.Docker).Deploy(ctx, b.Stack, id)
+}
+
+func (b StackRollback) send(ctx context.Context, in satl.RollbackStack) (out satl.StackRolledBack, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, OutageLimit, errors.New("the outcome of the rollback is unknown: satld has not answered in time"))
+	defer cancel()
+	err = apiclient.Call(ctx, b.Docker, http.MethodPost, apiclient.ObjectPath("stacks", b.Stack, "/rollback"), in, &out)
+	b.announce(out.Removed, out.Restored)
+	return out, err
+}
+
+func (b StackRollback) announce(removed, restored []string) {
+	for _, name := range removed {
+		output.PrintLine(b.Docker.Out(), "Removing service %s", name)
+	}
+	for _, name := range restored {
+		output.PrintLine(b.Docker.Out(), "Rolling back service %s", name)
+	}
+}
+
+// await waits until the release of a rollback has completed, and meanwhile prints why its tasks fail.
+func (b StackRollback) await(ctx context.Context, begun satl.StackRolledBack) error {
+	var restored []converge.Changed
+	for _, name := range begun.Restored {
+		if id := begun.IDs[name]; id != "" { // else it is created later
+			restored = append(restored, converge.Changed{ID: id})
+		}
+	}
+	causes, start, answered := converge.NewFailures(b.Docker), time.Now(), time.Now()
+	for {
+		current, err := b.current(ctx, begun)
+		if err == nil {
+			answered = time.Now()
+		}
+		if len(restored) > 0 {
+			fmt.Fprint(b.Docker.Err(), causes.News(ctx, restored))
+		}
+		switch {
+		case errdefs.IsNotFound(err):
+			return err
+		case err != nil && time.Since(answered) > OutageLimit:
+			return fmt.Errorf("the outcome of the rollback is unknown: %w", err)
+		case errdefs.IsConflict(err):
+			return fmt.Errorf("the rollback has not succeeded: %w", err)
+		case current.Number < begun.Release: // no answer, or an outdated one
+		case current.Number > begun.Release:
+			return fmt.Errorf("release %d has replaced the rollback, see: satl stack versions %s", current.Number, b.Stack)
+		case current.Outcome == satl.OutcomeFailed:
+			return fmt.Errorf("the rollback has not succeeded: %s, see: satl status %s", current.Reason, b.Stack)
+		case current.Outcome == satl.OutcomeCompleted:
+			return nil
+		}
+		if b.Timeout > 0 && time.Since(start) > time.Duration(b.Timeout) {
+			return fmt.Errorf("the rollback has not completed within %s; it continues in the background, wait for it with: satl stack rollback %s", &b.Timeout, b.Stack)
+		}
+		if !loop.Sleep(ctx, converge.FailurePoll) {
+			return ctx.Err()
+		}
+	}
+}
+
+// current returns the current release, or none while the leader has more to write.
+func (b StackRollback) current(ctx context.Context, begun satl.StackRolledBack) (satl.Release, error) {
+	if begun.Finishes {
+		status, err := b.status(ctx, begun.Deploy)
+		if err != nil || status.State == satl.DeployRunning {
+			return satl.Release{}, err
+		}
+		if status.State == satl.DeploySuperseded {
+			return satl.Release{}, errdefs.ErrConflict.WithMessage(status.Reason)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, apiclient.StatusTimeout)
+	defer cancel()
+	releases, err := NewDaemon(b.Docker).Releases(ctx, b.Stack)
+	if len(releases) == 0 {
+		return satl.Release{}, err
+	}
+	return releases[len(releases)-1], err
+}
+
+// awaitDrained waits until the replaced tasks have finished their requests.
+func (b StackRollback) awaitDrained(ctx context.Context) error {
+	stopping := func(t swarm.Task) bool { return t.DesiredState == swarm.TaskStateShutdown && MayRun(t) }
+	for start := time.Now(); time.Since(start) < progress.DrainLimit; {
+		tasks, err := b.Docker.Client().TaskList(ctx, swarm.TaskListOptions{Filters: deploy.Filter(b.Stack)})
+		if err != nil || !slices.ContainsFunc(tasks, stopping) {
+			return err
+		}
+		if !loop.Sleep(ctx, RemovalPoll) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package deployment
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"satld/api/satl"
+	"satld/cmd/satl/internal/output"
+	"satld/cmd/satl/internal/statuspage"
+	"satld/internal/model/progress"
+)
+
+// show prints the states that have changed. On a terminal, each service has one line that is overwritten.
+func (w *deployWatch) show(out *output.Bars) {
+	for _, s := range w.services {
+		text := s.Text
+		if !s.Pending() {
+			text = string(s.Result) + ": " + text
+		}
+		if w.Quiet || s.Text == "" || text == s.shown {
+			continue
+		}
+		s.shown = text
+		line := statuspage.Page{Screen: statuspage.ScreenOf(w.Docker.Out())}
+		line.AddAtMost(1, s.Name+": ", text)
+		if !w.Docker.Out().IsTerminal() {
+			out.Interrupt(w.Docker.Out(), line.String())
+			continue
+		}
+		message, _ := json.Marshal(output.ProgressMessage{ID: s.Name, Status: strings.TrimPrefix(line.Lines[0], s.Name+": ")}) // it has only strings
+		_, _ = out.Write(message)                                                                                              // the summary follows all the same
+	}
+}
+
+// summarize prints a line for each service, with the causes of failures, and returns an error unless all have succeeded.
+func (w *deployWatch) summarize(ctx context.Context) error {
+	summary, width := statuspage.Page{Screen: statuspage.ScreenOf(w.Docker.Out())}, 0
+	for _, s := range w.services {
+		width = max(width, len(s.Name))
+	}
+	var bad []string
+	late := false
+	for _, s := range w.services {
+		summary.Add(fmt.Sprintf("%-*s  %-9s  ", width, s.Name, s.Result), w.details(ctx, s))
+		if s.Result != satl.ResultFailed && s.Result != satl.ResultTimedOut {
+			continue
+		}
+		bad, late = append(bad, s.Name), late || s.Result == satl.ResultTimedOut
+		if p := s.Problem; p != nil && p.Job == "" { // a job has a line of its own
+			for _, e := range p.Evidence {
+				summary.Add("  seen: ", e)
+			}
+			for _, line := range p.Console {
+				summary.Add("  log:  ", line)
+			}
+			if p.Advice != "" {
+				summary.Add("  try:  ", p.Advice)
+			}
+		}
+	}
+	if len(summary.Lines) > 0 {
+		fmt.Fprint(w.Docker.Out(), "\n", summary.String())
+	}
+	switch names := strings.Join(bad, " "); {
+	case w.outage != nil:
+		return fmt.Errorf("the outcome of the deploy is unknown: %w", w.outage)
+	case w.status.State == satl.DeploySuperseded:
+		return fmt.Errorf("the deploy has failed: %s", w.status.Reason)
+	case w.abandoned:
+		return fmt.Errorf("a dependency is not healthy; the deploy continues in the background, see: satl status %s", names)
+	case late && w.Flags.Atomic:
+		return fmt.Errorf("the deploy has not succeeded within %s: %s", &w.Flags.timeout, names)
+	case late:
+		return fmt.Errorf("the deploy has not succeeded within %s; it continues in the background, see: satl status %s", &w.Flags.timeout, names)
+	case len(bad) > 0, w.status.State == satl.DeployFailed:
+		return fmt.Errorf("the deploy has failed, see: satl status %s", cmp.Or(names, w.Stack.Name))
+	}
+	return nil
+}
+
+// details returns the rest of a service's line in the summary.
+func (w *deployWatch) details(ctx context.Context, s *watched) string {
+	message := progress.UpdateOf(&s.Seen.Service).Message
+	switch {
+	case s.Result == satl.ResultSkipped:
+		return "not deployed: " + cmp.Or(s.Text, "it comes after a service that has not completed")
+	case s.Result == satl.ResultPending:
+		return s.Text
+	case s.Result == satl.ResultFailed && s.Problem != nil && (s.Raw || s.Problem.Kind == satl.RolloutPaused):
+		return s.Problem.Cause
+	case !s.Result.Succeeded() && s.Problem != nil:
+		return s.Text + ": " + s.Problem.Cause
+	case s.Result == satl.ResultFailed && s.Seen.Service.UpdateStatus != nil && strings.Contains(message, s.Text):
+		return message
+	case !s.Result.Succeeded():
+		return s.Text
+	}
+	text := s.Text
+	if w.outage == nil {
+		revisions, _ := w.daemon.Revisions(ctx, s.planned.ID) // an older daemon has none
+		if i := slices.IndexFunc(revisions, func(r satl.Revision) bool { return r.Current }); i >= 0 {
+			text = fmt.Sprintf("revision %d, %s", revisions[i].Number, text)
+		}
+	}
+	if s.Result != satl.ResultHolding && s.planned.Before != nil && s.planned.Before.Version == s.Seen.Service.Version {
+		text += ", unchanged"
+	}
+	return text
+}

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package imagebuild
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/docker/cli/cli/command"
+	"github.com/docker/cli/opts"
+	"github.com/moby/buildkit/session/secrets/secretsprovider"
+
+	"satld/cmd/satl/internal/output"
+	"satld/cmd/satl/internal/projectimage"
+)
+
+// ProjectBuilder builds the images of a project.
+type ProjectBuilder struct {
+	Docker               command.Cli
+	Args                 []string
+	NoCache, Pull, Quiet bool
+}
+
+// RecipesOf returns one recipe for each name.
+func RecipesOf(images []projectimage.Image) (recipes []projectimage.Recipe, _ error) {
+	for _, image := range images {
+		r, err := image.Recipe()
+		if err != nil {
+			return nil, err
+		}
+		if r.Network, err = Network(r.Network); err != nil {
+			return nil, fmt.Errorf("services.%s.build: %w", image.Service, err)
+		}
+		i := slices.IndexFunc(recipes, func(other projectimage.Recipe) bool { return other.Tags[0] == image.Name })
+		if i < 0 {
+			recipes = append(recipes, r)
+		} else if !reflect.DeepEqual(r, recipes[i]) {
+			return nil, fmt.Errorf("services.%s.build: another service builds image %s differently: give each its own image", image.Service, image.Name)
+		}
+	}
+	return recipes, nil
+}
+
+// BuildAll builds the images in order, and stops at the first failure.
+func (b ProjectBuilder) BuildAll(ctx context.Context, recipes []projectimage.Recipe) error {
+	for _, r := range recipes {
+		if !b.Quiet {
+			output.PrintLine(b.Docker.Out(), "Building image %s", r.Tags[0])
+		}
+		if err := b.build(ctx, r); err != nil {
+			return fmt.Errorf("build image %s: %w", r.Tags[0], err)
+		}
+	}
+	return nil
+}
+
+func (b ProjectBuilder) build(ctx context.Context, r projectimage.Recipe) error {
+	from, err := FindContext(r.Context, r.File, io.NopCloser(strings.NewReader(r.Inline)))
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	maps.Copy(r.Args, opts.ConvertKVStringsToMapWithNil(b.Args))
+	r.NoCache, r.Pull = r.NoCache || b.NoCache, r.Pull || b.Pull
+	session := Session{Secrets: secretsprovider.FromMap(r.Secrets), SSH: r.SSH, Progress: "auto", Quiet: b.Quiet}
+	_, err = session.Build(ctx, b.Docker, r.Options, from)
+	return err
+}

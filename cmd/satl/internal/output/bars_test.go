@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package output
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/docker/cli/cli/streams"
+)
+
+func TestBarsPrintOnlyChangesWithoutATerminal(t *testing.T) {
+	var log strings.Builder
+	b := &Bars{Out: streams.NewOut(&log)}
+	for _, status := range []string{"ready", "ready", "starting", "starting", "ready"} {
+		fmt.Fprintf(b, `{"id":"1/1","status":%q,"progressDetail":{}}`, status)
+		fmt.Fprint(b, `{"id":"overall","status":"0 of 1","progressDetail":{}}`)
+	}
+	if err := b.Close(); err != nil || log.String() != "1/1: ready\noverall: 0 of 1\n1/1: starting\n1/1: ready\n" {
+		t.Errorf("%v: %q", err, log.String())
+	}
+}
+
+// After other text, the cursor must not move up to a bar from before it.
+func TestBarsContinueBelowOtherText(t *testing.T) {
+	var screen strings.Builder
+	b := &Bars{Out: streams.NewOut(&screen)}
+	b.Out.SetIsTerminal(true)
+	bar := func(id string) { fmt.Fprintf(b, `{"id":%q,"status":"starting","progressDetail":{}}`, id) }
+	bar("1/2")
+	bar("2/2")
+	b.Interrupt(&screen, "the cause\n")
+	bar("1/2")
+	if err := b.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if above, below, _ := strings.Cut(screen.String(), "the cause\n"); !strings.Contains(above, "2/2") || !strings.HasPrefix(below, "\n\x1b[1A") || !strings.Contains(below, "1/2") {
+		t.Errorf("%q", screen.String())
+	}
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package statuspage
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/mattn/go-runewidth"
+
+	"satld/api/satl"
+	"satld/cmd/satl/internal/daemontest"
+)
+
+var terminal = Screen{Width: 79, Height: 23}
+
+func TestSixCausesFitOnOneScreen(t *testing.T) {
+	for _, name := range []string{"api", "a_stack_with_a_long_name_api"} {
+		services := []satl.Diagnosis{daemontest.Down(name, daemontest.Crash)}
+		for i := range 5 {
+			services = append(services, daemontest.Down(name, satl.Problem{Cause: fmt.Sprint("nothing listens on 8080; the task listens on 8", i), Advice: strings.Repeat("試 this. ", 15)}))
+		}
+		p := New(terminal, daemontest.StatusOf(1000, services...), false)
+		want := []string{"1000 of 1006 services healthy, 6 down; 1 of 1 node ready\n", "DOWN 35s", "  log: no DATABASE_URL\n", "try: Read its last log lines.\n", "healthy: shop_web0(2/2)"}
+		for _, d := range services {
+			want = append(want, d.Summary+"\n")
+		}
+		for _, part := range want {
+			if !strings.Contains(p.String(), part) || !p.fits() {
+				t.Fatalf("want %q within %d lines:\n%s", part, terminal.Height, p)
+			}
+		}
+		for _, line := range p.Lines {
+			if runewidth.StringWidth(line) > terminal.Width {
+				t.Errorf("too wide: %s", line)
+			}
+		}
+	}
+}
+
+func TestHeadlineWithoutALeader(t *testing.T) {
+	s := daemontest.StatusOf(1)
+	s.Leaderless = daemontest.Now.Add(-3 * time.Minute)
+	if got := headline(s); got != "1 of 1 service healthy; 1 of 1 node ready 3m ago" {
+		t.Errorf("on a manager: %s", got)
+	}
+	s.Local = true
+	if got := headline(s); got != "on this node: 1 of 1 service healthy" {
+		t.Errorf("on a worker: %s", got)
+	}
+}
+
+func TestAgeOfLostNode(t *testing.T) {
+	d := daemontest.Down("api", satl.Problem{Kind: satl.NodeLost})
+	for now, want := range map[time.Time][2]string{d.Since: {"DOWN", "down"}, daemontest.Now: {"DOWN 35s", "down for 35s"}} {
+		if got := [2]string{stateFor(d, now), StateInSentence(d, now)}; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
