@@ -93,3 +93,39 @@ func TestLostLink(t *testing.T) {
 		t.Errorf("the task was replaced: container %s, then %s", before.ID, after.ID)
 	}
 }
+
+// A worker that reaches no manager follows updates through the other worker, also once it counts as Down.
+func TestUpdateWithoutLinkToManager(t *testing.T) {
+	harness.Parallel(t)
+	s := harness.NewSite(t, 3)
+	manager := s.Nodes[0]
+	s.Join(1, "worker")
+	s.Join(2, "worker")
+	cutOff := harness.Node(t, s.Nodes[2])
+	manager.CreateChecked("web", "--constraint", "node.id=="+harness.Node(t, s.Nodes[1]), "-p", "8080:80", "--update-order", "start-first")
+	harness.Eventually(t, time.Minute, "the task answers through all nodes", func() bool {
+		for i := range s.Nodes {
+			if _, err := s.Fetch(s.Addr(i) + ":8080"); err != nil {
+				return false
+			}
+		}
+		return true
+	})
+
+	load := s.StartLoad(8080, harness.Patient)
+	setDropRules(s, 0, "ip saddr "+s.Addr(2)+" drop")
+	setDropRules(s, 2, "ip saddr "+s.Addr(0)+" drop")
+	harness.Eventually(t, 2*time.Minute, "the worker is Down", func() bool {
+		return manager.Docker("node", "inspect", "-f", "{{.Status.State}}", cutOff) == "down"
+	})
+	manager.ExpectSatl(0, "", "service update --force web")
+	harness.Eventually(t, time.Minute, "the old task has ended", func() bool {
+		return len(strings.Fields(s.Nodes[1].Docker("ps", "-q"))) == 1
+	})
+	if _, err := s.Fetch(s.Addr(2) + ":8080"); err != nil {
+		t.Error(err)
+	}
+	if failed, _ := load.Finish(); len(failed) > 0 {
+		t.Errorf("%d requests have failed; the first: %+v", len(failed), failed[0])
+	}
+}
