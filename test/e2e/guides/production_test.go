@@ -145,6 +145,26 @@ func TestProductionSite(t *testing.T) {
 	if messages.Load() == 0 || heartbeats.Load() == 0 {
 		t.Errorf("the receiver got %d messages and %d heartbeats", messages.Load(), heartbeats.Load())
 	}
+	addSecondApplication(t, page)
 	done(page)
 	shows(t, page.Shell("satl compose down -v"), "Removing volume site_data") // so a second restore works too
+}
+
+// addSecondApplication follows the section of that name. Both projects have a service called web.
+func addSecondApplication(t *testing.T, page *harness.Tutorial) {
+	t.Helper()
+	page.Shell(`satl network create -d overlay edge
+		sed -i -e 's/networks: \[front\]/networks: [front, edge]/' -e 's/^networks:/&\n  edge: {external: true}/' compose.yaml
+		printf 'blog.localhost {\n\ttls internal\n\treverse_proxy blog_web:8000\n}\n' >>Caddyfile
+		mkdir ../blog
+		echo 'services: {web: {image: "caddy:2", pull_policy: missing, entrypoint: "caddy respond --listen :8000 blog", networks: [default, edge]}}' >../blog/compose.yaml
+		echo 'networks: {edge: {external: true}}' >>../blog/compose.yaml
+		(cd ../blog && satl compose up)
+		satl compose up`)
+	harness.Eventually(t, time.Minute, "the blog has its certificate", func() bool {
+		return page.Shell("curl -fsS --cacert root.crt https://blog.localhost/ || true") == "blog"
+	})
+	for range 6 {
+		shows(t, page.Shell("curl -fsS --cacert root.crt https://localhost/"), "buy tea")
+	}
 }
