@@ -5,12 +5,15 @@ package nft
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"os"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/vishvananda/netlink"
 
@@ -94,7 +97,12 @@ func (l *lab) pool(proto string, endpoints ...netip.Addr) redirect.Pool {
 // everyWay returns all kinds of clients, with the address that each connects to.
 func (l *lab) everyWay() map[string]func(proto string) (string, error) {
 	ask := func(ns *nettest.NS, addr string) func(string) (string, error) {
-		return func(proto string) (string, error) { return ns.Ask(proto+"4", addr) }
+		return func(proto string) (string, error) {
+			if proto == "tcp" {
+				return askFromNewPort(ns, addr)
+			}
+			return ns.Ask("udp4", addr)
+		}
 	}
 	return map[string]func(string) (string, error){
 		"host to 127.0.0.1":              ask(nil, "127.0.0.1:18081"),
@@ -106,6 +114,37 @@ func (l *lab) everyWay() map[string]func(proto string) (string, error) {
 		"task of another network":        ask(l.other, "192.0.2.1:18081"),
 		"task of another to its gateway": ask(l.other, "10.88.16.1:18081"),
 	}
+}
+
+// portsUsed counts the calls of askFromNewPort.
+var portsUsed atomic.Int32
+
+// askFromNewPort is NS.Ask over TCP, from a port that no other client of the lab has used.
+//
+// A task sees the host and all masqueraded clients at the gateway's address. If two of them choose the same port, the
+// second meets the task's socket in TIME_WAIT, which may reject its timestamp (PAWS). The client then
+// repeats its SYN, and so takes a second turn of the pool.
+func askFromNewPort(ns *nettest.NS, addr string) (string, error) {
+	const first, count = 22000, 10000 // between the fixed ports of other tests and the ephemeral ones
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{Port: first + int(portsUsed.Add(1))%count}, Timeout: 2 * time.Second}
+	var answer []byte
+	ask := func() error {
+		c, err := dialer.Dial("tcp4", addr)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		_ = c.SetDeadline(time.Now().Add(patience))
+		answer, err = io.ReadAll(c) // the server closes first, so that the port can be bound again
+		return err
+	}
+	var err error
+	if ns == nil {
+		err = ask()
+	} else {
+		err = ns.Do(ask)
+	}
+	return string(answer), err
 }
 
 func cidr(s string) *net.IPNet {
