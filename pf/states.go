@@ -127,10 +127,17 @@ func parseHost(text string) (netip.AddrPort, error) {
 // Both states of a UDP flow that an endpoint began from its own port are killed when it joins a
 // pool. Otherwise its replies to that peer would leave from the flow's translated port.
 func statesToKill(states []pfState, flows []redirect.Flow, h redirect.HostView) (ids []stateID) {
+	set := redirect.NewFlowSet(flows)
+	joined := make(map[netip.AddrPort][]string) // protocols
+	for _, f := range flows {
+		for _, e := range f.Joined {
+			joined[e] = append(joined[e], f.Proto)
+		}
+	}
 	cut, live := make(map[ends]bool), make(map[ends]bool)
 	for _, s := range states {
 		switch {
-		case slices.ContainsFunc(flows, func(f redirect.Flow) bool { return s.in && f.Selects(s.Connection, h) }):
+		case s.in && set.Selects(s.Connection, h):
 			ids = append(ids, s.stateID)
 			cut[s.ends()] = true
 		case s.in:
@@ -143,7 +150,7 @@ func statesToKill(states []pfState, flows []redirect.Flow, h redirect.HostView) 
 	for _, s := range states {
 		certain := s.Proto == "udp" || s.via != s.client && isGateway(s.via.Addr())
 		orphan := certain && h.InSubnets(s.Answers.Addr()) && !h.Local(s.client.Addr()) && !live[s.ends()]
-		reversed := slices.ContainsFunc(flows, func(f redirect.Flow) bool { return s.Proto == f.Proto && slices.Contains(f.Joined, s.client) })
+		reversed := slices.Contains(joined[s.client], s.Proto)
 		if !cut[s.ends()] && reversed || !s.in && (cut[s.ends()] || orphan) {
 			ids = append(ids, s.stateID)
 		}
@@ -157,8 +164,9 @@ func statesToKill(states []pfState, flows []redirect.Flow, h redirect.HostView) 
 // FreeBSD 14.2's pfctl prints sequence numbers with their bytes swapped, so there is a list for each reading. pf drops
 // the segments of the wrong one.
 func resets(states []pfState, flows []redirect.Flow, h redirect.HostView) (printed, swapped []sockets.Segment) {
+	lost := redirect.NewFlowSet(slices.DeleteFunc(slices.Clone(flows), func(f redirect.Flow) bool { return !f.Lost.IsValid() }))
 	for _, s := range states {
-		if s.open && slices.ContainsFunc(flows, func(f redirect.Flow) bool { return f.Lost.IsValid() && f.Selects(s.Connection, h) }) {
+		if s.open && lost.Selects(s.Connection, h) {
 			printed = append(printed, sockets.Reset(s.Answers, s.client, s.next))
 			swapped = append(swapped, sockets.Reset(s.Answers, s.client, bits.ReverseBytes32(s.next)))
 		}
@@ -198,11 +206,10 @@ func (r *Redirector) Cut(ctx context.Context, flows []redirect.Flow) error {
 
 // spareHalfOpen makes half-open states look established, and reports whether that saves any of them.
 func spareHalfOpen(states []pfState, flows []redirect.Flow, h redirect.HostView) (spared bool) {
+	set := redirect.NewFlowSet(flows)
 	for i := range states {
 		s := &states[i]
-		selected := func() bool {
-			return slices.ContainsFunc(flows, func(f redirect.Flow) bool { return f.Selects(s.Connection, h) })
-		}
+		selected := func() bool { return set.Selects(s.Connection, h) }
 		if sockets.SparesHandshake(&s.HalfOpen, selected) {
 			spared = true
 		}

@@ -34,18 +34,48 @@ func staleFlows(old *redirect.Rules, now redirect.Rules) []redirect.Flow {
 		}
 	}
 	var flows []redirect.Flow
+	pools := indexPools(now, is.Pools, was.Pools)
 	for k := range changed {
 		if !changed[k] {
 			continue
 		}
 		flow := redirect.Flow{Key: k, Filled: filled[k]}
 		if old != nil && k.Proto == "udp" {
-			flow.Joined = missing(now.Endpoints(k), before[k])
+			flow.Joined = missing(pools.endpoints(k), before[k])
 		}
 		flows = append(flows, flow)
 	}
 	slices.SortFunc(flows, func(a, b redirect.Flow) int { return a.Key.Compare(b.Key) })
 	return flows
+}
+
+// poolsByPort has the pools on some published ports, so that a change of many ports does not read all pools for each.
+type poolsByPort map[uint16][]redirect.Pool
+
+// indexPools returns the pools of rules that share a published port with any of the changed ones.
+func indexPools(rules redirect.Rules, changed ...[]redirect.Pool) poolsByPort {
+	pools := poolsByPort{}
+	for _, list := range changed {
+		for _, p := range list {
+			pools[p.Published] = nil
+		}
+	}
+	pools.fill(rules)
+	return pools
+}
+
+// fill adds the pools on those ports that are already keys.
+func (x poolsByPort) fill(rules redirect.Rules) {
+	for _, p := range rules.Pools {
+		if others, wanted := x[p.Published]; wanted {
+			x[p.Published] = append(others, p)
+		}
+	}
+}
+
+// endpoints is redirect.Rules.Endpoints for one of the ports.
+func (x poolsByPort) endpoints(k redirect.Key) []netip.AddrPort {
+	return redirect.Rules{Pools: x[k.Published]}.Endpoints(k)
 }
 
 // missing returns the endpoints of a list that another one lacks.
@@ -110,15 +140,11 @@ func refresh(flows []redirect.Flow, rules redirect.Rules) []redirect.Flow {
 		endpoint netip.AddrPort
 		all      bool
 	}
-	position, pools := make(map[identity]int), make(map[uint16][]redirect.Pool) // by published port
+	position, pools := make(map[identity]int), poolsByPort{}
 	for _, f := range flows {
 		pools[f.Published] = nil
 	}
-	for _, p := range rules.Pools {
-		if others, wanted := pools[p.Published]; wanted {
-			pools[p.Published] = append(others, p)
-		}
-	}
+	pools.fill(rules)
 	for _, f := range flows {
 		if f.Lost.IsValid() && !rules.Serves(f.Lost) {
 			out = append(out, f)
@@ -126,7 +152,7 @@ func refresh(flows []redirect.Flow, rules redirect.Rules) []redirect.Flow {
 		if f.Virtual != nil || f.Lost.IsValid() {
 			continue
 		}
-		endpoints := redirect.Rules{Pools: pools[f.Published]}.Endpoints(f.Key)
+		endpoints := pools.endpoints(f.Key)
 		if !f.Endpoint.IsValid() {
 			f.Keep = endpoints
 		} else if slices.Contains(endpoints, f.Endpoint) {
@@ -147,7 +173,8 @@ func refresh(flows []redirect.Flow, rules redirect.Rules) []redirect.Flow {
 // in old.
 func addsEndpoint(old, now redirect.Rules) bool {
 	_, changed := redirect.Differing(old, now)
-	return slices.ContainsFunc(changed.Pools, func(p redirect.Pool) bool { return len(missing(p.Endpoints, old.Endpoints(p.Key()))) > 0 })
+	before := indexPools(old, changed.Pools)
+	return slices.ContainsFunc(changed.Pools, func(p redirect.Pool) bool { return len(missing(p.Endpoints, before.endpoints(p.Key()))) > 0 })
 }
 
 // outdates is redirect.Virtual.Outdates for what has changed.

@@ -71,11 +71,10 @@ func (c *conntrack) cut(ctx context.Context, flows []redirect.Flow, subnets []re
 	if slices.ContainsFunc(flows, func(f redirect.Flow) bool { return f.Virtual != nil }) {
 		c.datagrams = false
 	}
+	set := redirect.NewFlowSet(flows)
 	selects := func(conn redirect.Connection, state uint8) bool {
 		c.datagrams = c.datagrams || conn.Proto == "udp" && conn.Dialled != conn.Answers
-		selected := func() bool {
-			return slices.ContainsFunc(flows, func(f redirect.Flow) bool { return f.Selects(conn, host) })
-		}
+		selected := func() bool { return set.Selects(conn, host) }
 		if spare && sockets.SparesHandshake(&conn.HalfOpen, selected) {
 			spared = true
 		}

@@ -86,3 +86,32 @@ func (f Flow) Selects(c Connection, h HostView) bool {
 	}
 	return h.InSubnets(c.Answers.Addr())
 }
+
+// FlowSet selects the connections of several flows. It compares a connection with no flow of another published port.
+type FlowSet struct {
+	anyPort []Flow
+	byPort  map[uint16][]Flow
+}
+
+// NewFlowSet returns the set of flows.
+func NewFlowSet(flows []Flow) FlowSet {
+	s := FlowSet{byPort: make(map[uint16][]Flow)}
+	for _, f := range flows {
+		if f.Virtual != nil || f.Lost.IsValid() {
+			s.anyPort = append(s.anyPort, f)
+		} else {
+			s.byPort[f.Published] = append(s.byPort[f.Published], f)
+		}
+	}
+	return s
+}
+
+// Selects reports whether any of the flows selects the connection.
+func (s FlowSet) Selects(c Connection, h HostView) bool {
+	return s.containsFunc(c.Dialled.Port(), func(f Flow) bool { return f.Selects(c, h) })
+}
+
+// containsFunc reports whether any of the flows that concern a port matches.
+func (s FlowSet) containsFunc(port uint16, match func(Flow) bool) bool {
+	return slices.ContainsFunc(s.anyPort, match) || slices.ContainsFunc(s.byPort[port], match)
+}

@@ -88,3 +88,26 @@ func TestSelects(t *testing.T) {
 		}
 	}
 }
+
+func TestFlowSetSkipsOtherPorts(t *testing.T) {
+	lost := netip.MustParseAddrPort("10.88.0.9:80")
+	flows := []Flow{{Lost: lost.Addr()}}
+	for port := uint16(1); port <= 1000; port++ {
+		flows = append(flows, Flow{Key: Key{Proto: "udp", Published: port}})
+	}
+	set, compared := NewFlowSet(flows), 0
+	set.containsFunc(500, func(Flow) bool { compared++; return false })
+	if compared != 2 {
+		t.Errorf("a connection is compared with %d flows, want 2", compared)
+	}
+	at := netip.MustParseAddrPort
+	for c, want := range map[Connection]bool{
+		{Proto: "udp", Dialled: at("192.0.2.1:500"), Answers: at("10.88.0.2:80")}:  true,
+		{Proto: "udp", Dialled: at("192.0.2.1:5000"), Answers: at("10.88.0.2:80")}: false,
+		{Proto: "tcp", Dialled: at("192.0.2.1:5000"), Answers: lost}:               true,
+	} {
+		if got := set.Selects(c, hostView); got != want {
+			t.Errorf("%+v: selected is %t", c, got)
+		}
+	}
+}
