@@ -49,9 +49,7 @@ func (c *control) runDeploy(ctx context.Context, _ string, in deploys.Request) (
 	if err != nil {
 		return satl.DeployStatus{}, err
 	}
-	for _, id := range r.removed {
-		c.cleanUp(id)
-	}
+	c.cleanUp(r.removed...)
 	return d.Status(), nil
 }
 

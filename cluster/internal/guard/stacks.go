@@ -24,16 +24,21 @@ func (c *control) deployStack(ctx context.Context, _ string, step stacks.Step) (
 	if err != nil {
 		return stacks.Result{}, err
 	}
-	for _, id := range removed {
-		c.cleanUp(id)
-	}
+	c.cleanUp(removed...)
 	return result, nil
 }
 
-// cleanUp deletes what a removed service has left. If that fails, the next removal of any service makes up for it.
-func (c *control) cleanUp(serviceID string) {
-	if err := errors.Join(failures.Drop(c.store, serviceID), c.store.Update(stacks.Sweep), revision.Sweep(c.store)); err != nil {
-		c.log.Warn("cannot remove reports and revisions of removed service", "service_id", serviceID, "err", err)
+// cleanUp deletes what removed services have left. If that fails, the next removal of any service makes up for it.
+func (c *control) cleanUp(serviceIDs ...string) {
+	if len(serviceIDs) == 0 {
+		return
+	}
+	var err error
+	for _, id := range serviceIDs {
+		err = errors.Join(err, failures.Drop(c.store, id))
+	}
+	if err := errors.Join(err, c.store.Update(stacks.Sweep), revision.Sweep(c.store)); err != nil {
+		c.log.Warn("cannot remove reports and revisions of removed services", "service_ids", serviceIDs, "err", err)
 	}
 }
 

@@ -70,7 +70,8 @@ func referable(tx store.ReadTx, old *api.Service, spec *api.ServiceSpec) *api.St
 	} else {
 		s.Services = []*api.Service{old.Copy()}
 	}
-	if !reflect.DeepEqual(spec.Endpoint, old.Spec.Endpoint) {
+	publishes := spec.Endpoint != nil && len(spec.Endpoint.Ports) > 0
+	if publishes && !reflect.DeepEqual(spec.Endpoint, old.Spec.Endpoint) {
 		for other := range storepeek.EachService(tx) {
 			if other.ID != old.ID && (other.Endpoint != nil || other.Spec.Endpoint != nil) {
 				s.Services = append(s.Services, &api.Service{
