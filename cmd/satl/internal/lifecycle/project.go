@@ -7,16 +7,13 @@ package lifecycle
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
-	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/cmd/satl/internal/deploy"
 	"satld/internal/model/depends"
-	"satld/internal/util/escape"
 )
 
 // Project is a selection of a stack's services.
@@ -90,12 +87,10 @@ func nextToStop(stack string, all []swarm.Service, skip func(swarm.Service) bool
 
 // Remove removes the selected services in the stop order, and returns them when their tasks have ended.
 func (p Project) Remove(ctx context.Context) (removed []swarm.Service, _ error) {
+	removal := deploy.Removal{Daemon: p.Daemon, Stack: p.Name}
 	err := p.InStopOrder(ctx, func(group []swarm.Service) error {
-		for _, s := range group {
-			fmt.Fprintln(p.Daemon.Out, "Removing service", escape.Line(s.Spec.Name))
-			if err := p.Daemon.ServiceRemove(ctx, s.ID); err != nil && !errdefs.IsNotFound(err) {
-				return fmt.Errorf("remove service %s: %w", s.Spec.Name, err)
-			}
+		if err := removal.Remove(ctx, group); err != nil {
+			return err
 		}
 		removed = append(removed, group...)
 		return p.AwaitEnded(ctx, TaskOf(group))
