@@ -212,17 +212,16 @@ func (y *year) crashDatabase() {
 	y.manager.ExpectSatl(0, "db keeps crashing (4 times)", "status")
 }
 
-// checkDisks compares the peaks of the third and the last quarter.
+// checkDisks checks that no deploy has taken a disk past the level at which its node deletes images. Below that level, use
+// grows with each image that the node runs, so the time at which it levels off depends on where the tasks were placed.
 func (y *year) checkDisks() {
+	const collectAt = yearDisk * 80 / 100 // see docs/guides/disk-and-logs.md
 	y.checkNeverShort()
 	for i, used := range y.used {
-		var peaks []uint64
-		for quarter := range 4 {
-			peaks = append(peaks, slices.Max(used[len(used)*quarter/4:len(used)*(quarter+1)/4]))
-		}
-		y.T.Logf("node %d: the peaks of the quarters are %v of %d MiB", i, peaks, yearDisk)
-		if peaks[3] > peaks[2]+2*yearImage {
-			y.T.Errorf("the disk use of node %d does not level off", i)
+		y.T.Logf("node %d: MiB in use after each deploy: %v", i, used)
+		// An arriving image waits for room. Other writes, such as those of the raft log, do not.
+		if peak := slices.Max(used); peak >= collectAt+yearImage {
+			y.T.Errorf("node %d has used %d MiB, but must delete images from %d MiB on", i, peak, collectAt)
 		}
 	}
 }
