@@ -5,6 +5,7 @@ package operator
 import (
 	"context"
 	"net/http"
+	"slices"
 	"strings"
 
 	"satld/api/satl"
@@ -46,12 +47,27 @@ func (o *Operator) deployStack(ctx context.Context, name string, s schedule.Serv
 // Unless it is led, it removes only the services that are in the way.
 func (o *Operator) rollBackStack(ctx context.Context, name string, steps int, led bool) error {
 	path, in := "/satl/v1/stacks/"+name, satl.RollbackStack{KeepAdded: true, Finish: led}
-	if steps > 0 {
-		var releases []satl.Release
+	var releases []satl.Release
+	if steps > 0 || led {
 		if err := o.call(ctx, http.MethodGet, path+"/releases", nil, &releases); err != nil {
 			return err
 		}
-		in.Release = releases[max(len(releases)-1-steps, 0)].Number
+	}
+	if steps > 0 {
+		if r := releases[max(len(releases)-1-steps, 0)]; !led || !mixesVersions(r) {
+			in.Release = r.Number
+		}
+	}
+	for _, r := range releases {
+		chosen := r.Number == in.Release || in.Release == 0 && r.Target
+		if chosen && len(r.Services) == 1 && r.Services[0].Name == MigrationName(name) {
+			in.Finish = false // that would remove the service, which is a step of its own
+		}
 	}
 	return o.call(ctx, http.MethodPost, path+"/rollback", in, nil)
+}
+
+// mixesVersions reports whether a deploy has ended between the migration and its service. The operator asks for no such release.
+func mixesVersions(r satl.Release) bool {
+	return slices.ContainsFunc(r.Services, func(s satl.ReleasedService) bool { return s.Image != r.Services[0].Image })
 }
