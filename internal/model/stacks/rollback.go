@@ -68,7 +68,7 @@ func (s *Stack) planReturn(p *Rollback, spec *api.ServiceSpec, oneOff bool) {
 	}
 }
 
-// PlanUndo plans the return of the services that a deploy has changed, and of no other. To is 0 unless a release has the result.
+// PlanUndo plans the return of the services that a deploy has changed, with their migrations. To is 0 unless a release has the result.
 func (s *Stack) PlanUndo(d *deploys.Deploy) (p Rollback, _ error) {
 	if d.Base == 0 || s.Current() == nil {
 		return p, fault.Conflict("stack %s has no earlier release", s.Name)
@@ -81,8 +81,12 @@ func (s *Stack) PlanUndo(d *deploys.Deploy) (p Rollback, _ error) {
 		result[name] = &svc.Spec
 	}
 	var added []string
+	jobs := s.jobsOfReturning(d)
 	for _, it := range d.Items {
 		switch {
+		case jobs[it.Name] != nil:
+			result[it.Name] = jobs[it.Name]
+			s.planReturn(&p, jobs[it.Name], true)
 		case !it.Applied():
 		case !it.Before.Absent:
 			result[it.Name] = it.Before.Spec.ServiceSpec
@@ -105,6 +109,31 @@ func (s *Stack) PlanUndo(d *deploys.Deploy) (p Rollback, _ error) {
 func (s *Stack) consistsOf(r *Release, specs map[string]*api.ServiceSpec) bool {
 	differs := func(name string) bool { return !equivalent(s.Spec(r, name), specs[name]) }
 	return len(r.Services) == len(specs) && !slices.ContainsFunc(r.Names(), differs)
+}
+
+// jobsOfReturning returns the jobs that the undone services wait for, as they were released with them. A service returns
+// to its last revision that worked, which can be older than its job's. Its file would then run an old migration again.
+func (s *Stack) jobsOfReturning(d *deploys.Deploy) map[string]*api.ServiceSpec {
+	jobs := map[string]*api.ServiceSpec{}
+	for _, it := range d.Items {
+		if !it.Applied() || it.Before.Absent {
+			continue
+		}
+		release := s.last(func(r *Release) bool {
+			reached := r.Number <= d.Base && !slices.Contains(r.Pending, it.Name)
+			return reached && equivalent(s.Spec(r, it.Name), it.Before.Spec.ServiceSpec)
+		})
+		if release == nil {
+			continue
+		}
+		for _, w := range it.Waits {
+			spec := s.Spec(release, w.Name)
+			if spec != nil && isJob(spec) && s.revisionOf(release, w.Name).Outcome != revision.Failed {
+				jobs[w.Name] = spec
+			}
+		}
+	}
+	return jobs
 }
 
 // Deploy returns the deploy that carries out a rollback. With keepAdded, it removes the added services last.
