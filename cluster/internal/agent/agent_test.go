@@ -18,6 +18,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"google.golang.org/grpc"
 
+	"satld/cluster/internal/clones"
 	"satld/internal/model/condition"
 	"satld/internal/util/loop"
 )
@@ -166,5 +167,27 @@ func TestOneSenderForEachSubscription(t *testing.T) {
 		if err != nil || broker.sent.Load() != 3 {
 			t.Errorf("%d messages, want two lines and the end: %v", broker.sent.Load(), err)
 		}
+	})
+}
+
+func TestSlowAttemptsShortenThePause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, _ := start(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		attempts, last := 0, time.Now()
+		a.Clones = new(clones.Guard)
+		a.Describe = func(context.Context) (*api.NodeDescription, error) {
+			if gap := time.Since(last); gap > lastRetry {
+				t.Errorf("attempt %d begins %v after the one before", attempts, gap)
+			}
+			last = time.Now()
+			if attempts++; attempts == 50 {
+				cancel()
+			}
+			loop.Sleep(ctx, callTimeout)
+			return nil, context.DeadlineExceeded
+		}
+		a.Run(ctx)
 	})
 }

@@ -96,6 +96,7 @@ func (a *Agent) Run(ctx context.Context) {
 	for backoff := time.Duration(0); ctx.Err() == nil; {
 		attempt, cancel := context.WithCancel(ctx)
 		a.interrupt.Store(&cancel)
+		began := time.Now()
 		registered, err := a.session(attempt)
 		a.Log.Debug("session with the leader ended", "err", err)
 		a.Clones.Observe(err)
@@ -103,7 +104,9 @@ func (a *Agent) Run(ctx context.Context) {
 			backoff = 0
 		}
 		backoff = loop.Double(backoff, firstRetry, lastRetry)
-		loop.Sleep(attempt, rand.N(backoff+1)) //nolint:gosec // jitter
+		// An attempt at a silent manager has taken seconds, during which a leader may have returned.
+		pause := min(backoff, max(lastRetry-time.Since(began), firstRetry))
+		loop.Sleep(attempt, rand.N(pause+1)) //nolint:gosec // jitter
 		cancel()
 	}
 	loop.Wait(context.Background(), loop.Go(a.running.Wait), stopTimeout)
