@@ -27,13 +27,14 @@ func (c crowdingPlanner) plan() (changes []Change, next time.Time) {
 	var tasks []*api.Task
 	switch {
 	case c.model != nil:
-		if tasks = c.displacingOld(); len(tasks) == 0 && c.rollout.Paused() {
-			tasks = c.blockingOwnSlot()
-		}
+		tasks = c.displacingOld()
 	case c.rollout.Active():
 		tasks = c.blockingRollout()
-	default:
+	case !c.rollout.Paused():
 		return nil, time.Time{}
+	}
+	if len(tasks) == 0 && c.rollout.Paused() {
+		tasks = c.idleInPause()
 	}
 	for _, t := range tasks {
 		evicted := stop(t, c.now)
@@ -97,16 +98,14 @@ func (c crowdingPlanner) displacingOld() (tasks []*api.Task) {
 	return tasks
 }
 
-// blockingOwnSlot returns the prepared tasks that have the room of the very task behind which they wait, even an unproven one.
-func (c crowdingPlanner) blockingOwnSlot() (tasks []*api.Task) {
+// idleInPause returns the prepared tasks that wait behind another of their slot, and keep that slot or another one empty.
+func (c crowdingPlanner) idleInPause() (tasks []*api.Task) {
 	for _, sl := range c.slots {
-		live := sl.live()
-		waiting := firstOf(live, func(t *api.Task) bool { return t.DesiredState == api.TaskStateRunning && findsNoNode(t) })
-		if waiting == nil {
+		if !slices.ContainsFunc(sl.live(), func(t *api.Task) bool { return t.DesiredState == api.TaskStateRunning }) {
 			continue
 		}
-		for _, t := range live {
-			if t.DesiredState == api.TaskStateReady && c.unproven(t) && c.obstructs(t, waiting) {
+		for _, t := range sl.live() {
+			if c.unproven(t) && c.keepsSlotEmpty(t) {
 				tasks = append(tasks, t)
 			}
 		}
@@ -170,13 +169,14 @@ func (v View) fitsInstead(next, old *api.Task) bool {
 	return v.Nodes[old.NodeID] != nil && v.Free.copy().take(old.NodeID, growth(old, next))
 }
 
-// keepsSlotEmpty reports whether a stand-in that has not started holds what a slot without a running task waits for.
-func (s *snapshot) keepsSlotEmpty(standIn *api.Task) bool {
-	if standIn.DesiredState != api.TaskStateReady {
+// keepsSlotEmpty reports whether a task that has not started holds what a slot without a running task waits for.
+func (s *snapshot) keepsSlotEmpty(prepared *api.Task) bool {
+	if prepared.DesiredState != api.TaskStateReady {
 		return false
 	}
 	return slices.ContainsFunc(s.slots, func(sl *slot) bool {
-		waiting := fittest(sl.live())
-		return waiting != nil && findsNoNode(waiting) && s.obstructs(standIn, waiting)
+		others := slices.DeleteFunc(slices.Clone(sl.live()), func(t *api.Task) bool { return t == prepared })
+		waiting := fittest(others)
+		return waiting != nil && findsNoNode(waiting) && s.obstructs(prepared, waiting)
 	})
 }

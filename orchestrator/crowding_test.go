@@ -116,3 +116,16 @@ func refuse(t *api.Task, why taskstate.Refusals) {
 	t.Status.Err = cmp.Or(t.Status.Err, "no suitable node")
 	taskstate.Update(t, func(state *taskstate.State) { state.Placement.Refusals = why })
 }
+
+func TestPausedRolloutYieldsRoomToEmptySlot(t *testing.T) {
+	for _, state := range []api.UpdateStatus_UpdateState{api.UpdateStatus_PAUSED, api.UpdateStatus_ROLLBACK_PAUSED} {
+		for why, yields := range map[taskstate.Refusals]bool{taskstate.NodeLimitReached: true, taskstate.PortInUse: false} {
+			prepared := taskAt(1, "n2", api.TaskStateReady, time.Second)
+			prepared.DesiredState = api.TaskStateReady
+			v := rolloutView(state, taskAt(1, "n1", api.TaskStateRunning, time.Hour), prepared, pendingTask(2, why))
+			if got := plansStop(v, epoch, prepared); got != yields {
+				t.Errorf("%v, refusal %d: the prepared task stops: %t", state, why, got)
+			}
+		}
+	}
+}
