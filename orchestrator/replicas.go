@@ -11,6 +11,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/condition"
 	"satld/internal/model/replica"
 	"satld/internal/model/restart"
 	"satld/internal/model/taskstate"
@@ -150,7 +151,7 @@ func (r replicaPlanner) empty(sl *slot) (changes []Change) {
 type candidate struct {
 	key  slotKey
 	best *api.Task // the fittest live task, or the last one that ended
-	rank int       // by the standing of its tasks, the fitness of best, whether its node stays, whether it has the replica ID, and whether it runs the current spec
+	rank int       // by the standing of its tasks, the fitness of best, whether it may be busy, whether its node stays, whether it has the replica ID, and whether it runs the current spec
 	nth  int       // how many better candidates are on the same node
 }
 
@@ -174,7 +175,10 @@ func (s *snapshot) candidateOf(sl *slot) *candidate {
 	for _, t := range slices.Concat(sl.tasks, sl.standIns) {
 		top = max(top, s.standing(t))
 	}
-	c.rank = 8 * (int(top)*(fitServing+1) + fit)
+	c.rank = 16 * (int(top)*(fitServing+1) + fit)
+	if fit == fitRunning && mayBeBusy(c.best) { // it gets traffic while no task is healthy
+		c.rank += 8
+	}
 	if !draining(s.Nodes[c.best.NodeID]) {
 		c.rank += 4
 	}
@@ -192,9 +196,15 @@ func (s *snapshot) candidateOf(sl *slot) *candidate {
 	return c
 }
 
+// mayBeBusy reports whether load may explain the failures of a task's probe.
+func mayBeBusy(t *api.Task) bool {
+	c := condition.Of(t)
+	return c.Stalled || c.Overload != condition.NoOverload
+}
+
 // surplusSlots returns the slots to remove from a replicated service that has
 // more than it should. Of members, these are the highest. Otherwise slots with failed tasks are removed first, then pending ones and those that an operator has withdrawn, then
-// starting, withdrawn and serving ones, these by their standing. Among equals those on draining nodes go first, then those without the replica ID, then
+// starting, withdrawn and serving ones, these by their standing. Among equals broken ones go before busy ones, then those on draining nodes, then those without the replica ID, then
 // outdated tasks, then those on the node with most tasks of this service, then the newest. keepNeeded overrules
 // that for a task on which clients depend.
 func (s *snapshot) surplusSlots() map[slotKey]bool {

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/condition"
 	"satld/internal/model/replica"
 )
 
@@ -306,5 +307,20 @@ func TestScaleDownKeepsDataDuringRestart(t *testing.T) {
 	v := View{Service: serviceOf(1), Nodes: upNodes("n1"), Tasks: []*api.Task{crashed, successor, taskAt(2, "n1", api.TaskStateRunning, time.Hour)}}
 	if surplus := newSnapshot(v, epoch).surplus; !surplus[slotKey{number: 2}] {
 		t.Errorf("surplus slots: %v, want the one without the data", surplus)
+	}
+}
+
+func TestScaleDownKeepsBusyTaskBesideBrokenOne(t *testing.T) {
+	broken := condition.Condition{Health: condition.Failing}
+	stalled := condition.Condition{Health: condition.Failing, Stalled: true}
+	busy := condition.Condition{Health: condition.Failing, Overload: condition.ProbeTimesOut}
+	for _, c := range []struct{ goes, stays condition.Condition }{{broken, stalled}, {broken, busy}, {goes: busy}} {
+		goes, stays := taskAt(1, "n1", api.TaskStateRunning, time.Hour), taskAt(2, "n2", api.TaskStateRunning, time.Minute)
+		c.goes.Put(&goes.Status)
+		c.stays.Put(&stays.Status)
+		s := newSnapshot(View{Service: serviceOf(1), Tasks: []*api.Task{goes, stays}, Nodes: upNodes("n1", "n2")}, epoch)
+		if !s.surplus[slotKey{number: 1}] {
+			t.Errorf("%+v: the surplus slots are %v", c, s.surplus)
+		}
 	}
 }
