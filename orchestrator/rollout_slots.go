@@ -20,7 +20,7 @@ func (r rolloutPlanner) advance() (changes []Change, next time.Time) {
 		for _, t := range p.duplicates { // not created by this orchestrator
 			changes = append(changes, Change{Reason: "slot has two tasks", Update: []*api.Task{stop(t, r.now)}, Unchanged: []*api.Task{p.new}})
 		}
-		superseded := r.superseded(p)
+		superseded := r.superseded(p, r.dependableOld(p))
 		if len(superseded) > 0 || p.new == nil {
 			changes = append(changes, superseded...)
 			continue
@@ -116,13 +116,16 @@ func (r rolloutPlanner) stalled(p *progress) bool {
 	return current == stepStopFirst || r.waitsForVolume(p.new) && slices.ContainsFunc(p.old, r.holdsQuorum)
 }
 
-// superseded stops the unproven tasks of earlier updates while the task that they were to replace still
+func (r rolloutPlanner) dependableOld(p *progress) *api.Task {
+	return firstOf(p.old, func(t *api.Task) bool { return r.standing(t) == dependable })
+}
+
+// superseded stops the unproven tasks of earlier updates if another old task stays and
 // serves, or while they wait for a node. Otherwise each update that follows quickly would add a task to the slot.
-func (r rolloutPlanner) superseded(p *progress) (changes []Change) {
+func (r rolloutPlanner) superseded(p *progress, stays *api.Task) (changes []Change) {
 	if len(p.old) < 2 {
 		return nil
 	}
-	stays := firstOf(p.old, func(t *api.Task) bool { return r.standing(t) == dependable })
 	kept := cmp.Or(stays, firstOf(p.old, func(t *api.Task) bool { return !r.unproven(t) }), p.old[0])
 	for _, t := range p.old {
 		if t == kept || !r.unproven(t) {

@@ -31,16 +31,29 @@ func (r rolloutPlanner) plan() (changes []Change, next time.Time) {
 		return r.planActive()
 	}
 	if r.rollout.Paused() {
-		for _, p := range r.progress {
-			changes = append(changes, r.superseded(p)...)
-		}
-		return append(changes, r.announceGate()...), time.Time{}
+		return r.planPaused()
 	}
 	if r.mustBegin() {
 		return []Change{r.begin()}, time.Time{}
 	}
 	// Tasks may still become proven after the end of a rollout.
 	return r.advance()
+}
+
+// planPaused only stops what earlier rollouts have left.
+func (r rolloutPlanner) planPaused() (changes []Change, next time.Time) {
+	for _, p := range r.progress {
+		stays := r.dependableOld(p)
+		if stays == nil && len(p.old) > 1 { // no rollout will prove any of them
+			stays = firstOf(p.old, func(t *api.Task) bool {
+				proven, at := replacement{snapshot: r.snapshot, slot: p.slot, cause: forUpdate, next: t}.proven()
+				next = earliest(next, at)
+				return proven && r.standing(t) == onTrial
+			})
+		}
+		changes = append(changes, r.superseded(p, stays)...)
+	}
+	return append(changes, r.announceGate()...), next
 }
 
 // planActive plans a rollout that is under way.
