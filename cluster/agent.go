@@ -43,7 +43,7 @@ type taskAgent struct {
 	leaderUp   <-chan struct{} // see readiness; nil on a worker
 	loaded     <-chan struct{} // likewise
 	cert       *certRenewer
-	paths      *peertraffic.PathChecker
+	traffic    *peertraffic.Exchange
 	managers   *knownManagers
 	clones     *clones.Guard
 	registered atomic.Bool // a manager has answered
@@ -68,7 +68,7 @@ func (t *taskAgent) run(ctx context.Context) {
 	changed := make(chan struct{}, 1)
 	a := &agent.Agent{
 		Executor: t.cfg.Executor, Broker: t.broker, Credentials: t.id.Sec.ClientTLSCreds, Describe: t.describe, Redescribe: changed,
-		Dir: filepath.Join(t.cfg.StateDir, "assigned"), Log: t.log, Managers: t.managers.tell, Clones: t.clones,
+		Dir: filepath.Join(t.cfg.StateDir, "assigned"), Log: t.log, Managers: t.managers.tell, UntilLost: t.traffic.UntilManagerLost, Clones: t.clones,
 		Observe: func(node *api.Node, root []byte) {
 			if node != nil {
 				t.registered.Store(true)
@@ -86,7 +86,7 @@ func (t *taskAgent) run(ctx context.Context) {
 			return
 		case <-tls:
 		case <-t.cfg.Redescribe:
-		case <-t.paths.Reported:
+		case <-t.traffic.Paths.Reported:
 		case <-t.clones.Changed:
 		case <-shutdown:
 			shutdown = nil
@@ -159,7 +159,7 @@ func (t *taskAgent) describe(ctx context.Context) (*api.NodeDescription, error) 
 	if hosts := t.clones.Clones(); len(hosts) > 0 {
 		labels[nodeid.ClonesLabel] = strings.Join(hosts, ",")
 	}
-	if problems := t.paths.Problems(); problems != nil {
+	if problems := t.traffic.Paths.Problems(); problems != nil {
 		labels[datapath.Label], err = datapath.Encode(problems)
 	}
 	d.Engine.Labels = labels

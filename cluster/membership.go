@@ -205,12 +205,13 @@ func (m *membership) connect(joined bool) (err error) {
 		File: dirsOf(cfg.StateDir).routes, Tunnels: cfg.Tunnels, Memory: cfg.paths, Moved: !m.moved.IsZero(),
 		Stale: func() bool { leader, _ := m.raft.Leader(); return leader == "" || m.quorum.Behind() },
 	})
+	m.broker = connectionbroker.New(m.traffic.AnsweringManagers())
 	m.ready = &readiness{self: self, raft: m.raft, calls: m.calls, applied: applied, loaded: make(chan struct{})}
 	m.local = &localManager{broker: m.broker, log: log}
 	m.cert = &certRenewer{TLSRenewer: ca.NewTLSRenewer(m.id.Sec, m.broker, m.id.Paths.RootCA), id: m.id, local: m.local, log: log}
 	m.agent = &taskAgent{
 		cfg: cfg, addr: m.advertise, dataPath: m.record.get().DataPath, id: m.id, broker: m.broker, cert: m.cert,
-		paths: m.traffic.Paths, managers: m.managers, clones: m.clones, log: log,
+		traffic: m.traffic, managers: m.managers, clones: m.clones, log: log,
 	}
 	binds, _ := cfg.Executor.(volumestate.Binds) // optional, because Executor is released
 	m.volumes = volumestate.NewReporter(cfg.Volumes, binds, m.calls, swarmid.NewID(), log)

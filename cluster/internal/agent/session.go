@@ -55,9 +55,11 @@ type Agent struct {
 	Observe func(node *api.Node, root []byte)
 	// Managers gets each list of managers. The Broker has to follow it.
 	Managers func([]api.Peer)
-	Clones   *clones.Guard
-	Dir      string // see Sweeper
-	Log      *slog.Logger
+	// UntilLost ends a context when the manager at an address is lost. Heartbeats would take 10 s to tell.
+	UntilLost func(ctx context.Context, addr string) (context.Context, context.CancelFunc)
+	Clones    *clones.Guard
+	Dir       string // see Sweeper
+	Log       *slog.Logger
 
 	// These outlive sessions.
 	ctx       context.Context
@@ -131,7 +133,7 @@ func (a *Agent) session(ctx context.Context) (registered bool, err error) {
 		return false, err
 	}
 	defer conn.Close(false) //nolint:errcheck // it is not used again
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := a.UntilLost(ctx, conn.Peer().Addr)
 	defer cancel()
 	g, ctx := errgroup.WithContext(ctx)
 	leader, late := api.NewDispatcherClient(conn.ClientConn), time.AfterFunc(callTimeout, cancel)

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/remotes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -36,13 +38,31 @@ func (t *Exchange) askManager(ctx context.Context, addr string, r peers.Request)
 	return part, err
 }
 
-// selectManager returns the address of any manager but the given ones, if possible of one that answers.
 func (t *Exchange) selectManager(except ...string) (string, error) {
-	manager, err := t.Remotes.Select(append(t.lostManagers(), except...)...)
-	if err != nil {
-		manager, err = t.Remotes.Select(except...)
-	}
+	manager, err := t.AnsweringManagers().Select(except...)
 	return manager.Addr, err
+}
+
+// AnsweringManagers returns the known managers, of which Select prefers those that answer.
+func (t *Exchange) AnsweringManagers() remotes.Remotes { return answeringManagers{t.Remotes, t} }
+
+type answeringManagers struct {
+	remotes.Remotes
+	t *Exchange
+}
+
+func (a answeringManagers) Select(except ...string) (api.Peer, error) {
+	if manager, err := a.Remotes.Select(append(a.t.lostManagers(), except...)...); err == nil {
+		return manager, nil
+	}
+	return a.Remotes.Select(except...)
+}
+
+// UntilManagerLost returns a context that ends when a manager stops answering while another one still does.
+func (t *Exchange) UntilManagerLost(ctx context.Context, addr string) (context.Context, context.CancelFunc) {
+	return t.untilLost(ctx, func() bool {
+		return t.managerLost(addr) && len(t.lostManagers()) < len(t.Remotes.Weights())
+	})
 }
 
 // lostManagers returns the addresses of the managers that do not answer.
@@ -55,9 +75,10 @@ func (t *Exchange) lostManagers() (addrs []string) {
 	return addrs
 }
 
+// managerLost reports whether the manager at an address does not answer. That of this node has none.
 func (t *Exchange) managerLost(addr string) bool {
 	page, _ := t.Applied.Get()
-	return slices.ContainsFunc(page.Nodes, func(p peers.Peer) bool { return p.Addr == addr && t.Observer.Unreachable(p.ID) })
+	return addr != "" && slices.ContainsFunc(page.Nodes, func(p peers.Peer) bool { return p.Addr == addr && t.Observer.Unreachable(p.ID) })
 }
 
 // untilLost returns a context that ends when a node stops answering. A read of a directory waits for the next

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package peertraffic
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+)
+
+func TestSessionLeavesLostManagerOnlyForAnother(t *testing.T) {
+	for _, hasOther := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			s, manager := simulate(t, "w")
+			s.addTask(manager, "web", true) // so that it is polled
+			const addr = "m:2377"
+			s.nodes.Store(addr, manager)
+			w := s.start("w", nil, addr).exchange
+			settle()
+			want := addr
+			if hasOther {
+				want = "other"
+				s.start(want, s.store)
+				w.Remotes.Observe(api.Peer{Addr: want}, 1)
+			}
+			session, cancel := w.UntilManagerLost(t.Context(), addr)
+			defer cancel()
+			manager.hangs.Store(true)
+			time.Sleep(time.Minute)
+			if ended := session.Err() != nil; ended != hasOther {
+				t.Errorf("another manager: %t; the session has ended: %t", hasOther, ended)
+			}
+			for range 20 {
+				if got, err := w.AnsweringManagers().Select(); err != nil || got.Addr != want {
+					t.Fatalf("selected %v, %v; want %s", got, err, want)
+				}
+			}
+		})
+	}
+}
