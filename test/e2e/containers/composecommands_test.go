@@ -151,6 +151,22 @@ func TestComposeRunUsesTheFile(t *testing.T) {
 	p.ExpectSatl(0, "", "volume inspect shop_uploads")
 }
 
+func TestComposeMigratesANewDatabase(t *testing.T) {
+	harness.Parallel(t)
+	file := strings.Replace(commandsProject, `ports: ["8080:80"]`, "", 1) // nothing listens, which a later up would report
+	p := newUserProject(harness.NewSite(t, 1).Nodes[0], file)
+	p.expect(0, "", "up")
+	p.happened("db-start migrate web-start")
+	p.expect(0, "", "down -v db")
+	p.expect(0, "", "up")
+	p.happened("db-stop db-start migrate")
+	p.expect(0, "", "stop db")
+	p.expect(0, "", "up")
+	p.happened("db-stop db-start")
+	p.expect(0, "", "up --always-recreate-deps web")
+	p.happened("db-stop db-start migrate")
+}
+
 // The client talks to the manager, and the tasks run on the worker.
 func TestComposeCommandsReachAWorker(t *testing.T) {
 	harness.Parallel(t)
@@ -161,7 +177,7 @@ func TestComposeCommandsReachAWorker(t *testing.T) {
 	p.expect(0, "", "up --no-deps migrate")
 	p.happened("migrate")
 	p.expect(0, "", "up")
-	p.happened("db-start web-start")
+	p.happened("db-start migrate web-start")
 
 	p.prints("db migrate web", "config --services")
 	p.prints("db web", "ps --services")
@@ -188,6 +204,9 @@ func TestComposeCommandsReachAWorker(t *testing.T) {
 	p.expect(0, "", "stop -t 1000")
 	p.happened("web-start web-start web-stop db-stop")
 	p.prints("", "ls -q")
+	p.expect(0, "shop_db.1", "ps -a")
+	p.expect(0, "shop_web.1", "ps -a")
+	p.expect(0, "shop_db is stopped", "logs db")
 
 	p.expect(0, "", "down -v web")
 	p.expect(0, "", "start db")

@@ -29,6 +29,7 @@ type Service struct {
 	renewed   bool // they are replaced to get new anonymous volumes
 	recreated bool // they are replaced on request
 	replaced  bool // they are replaced for a reason of its own, and not just with a dependency
+	repeated  bool // it is a migration, and a service that it depends on is new
 	written   bool
 }
 
@@ -63,7 +64,18 @@ func (p *Plan) planServices(ctx context.Context, specs []swarm.ServiceSpec, stac
 	if !stack.Compose {
 		return nil
 	}
+	p.repeatMigrations()
 	return p.identifyReplicas(ctx, stack.Renew)
+}
+
+// repeatMigrations marks the migrations that depend on a new service, directly or not. After `down -v db`, their work is gone.
+func (p *Plan) repeatMigrations() {
+	affected := map[string]bool{}
+	for _, s := range p.Services { // in the start order
+		usesNew := slices.ContainsFunc(s.After, func(d depends.Dependency) bool { return affected[d.Name] })
+		affected[s.Name] = s.Before == nil || usesNew
+		s.repeated = usesNew && depends.IsMigration(s.declared.Labels)
+	}
 }
 
 // setServices puts services into the plan, in the start order. A rollout waits for the run of a job only if that was written first.
@@ -129,7 +141,8 @@ func (p *Plan) foresee(ctx context.Context, s *Service) (satl.Preview, error) {
 	s.replaced = preview.Restarts
 	follows := slices.ContainsFunc(s.After, func(d depends.Dependency) bool { return d.Restart && p.named(d.Name)[0].replaced })
 	lasts := !s.OneOff && s.Before.JobStatus == nil
-	if err == nil && follows && lasts && !preview.Restarts {
+	startsAgain := follows && lasts || s.repeated
+	if err == nil && startsAgain && !preview.Restarts {
 		s.recreated = true
 		preview, err = p.Preview(ctx, s)
 	}

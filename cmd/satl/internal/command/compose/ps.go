@@ -3,6 +3,7 @@
 package compose
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -29,7 +30,7 @@ type composePS struct {
 func newComposePS(docker command.Cli, project inProject) *cobra.Command {
 	ps := &composePS{docker: docker}
 	cmd := &cobra.Command{Use: "ps [OPTIONS] [SERVICE...]", Short: "List the tasks of the project", RunE: project(ps.run)}
-	cmd.Flags().BoolVarP(&ps.all, "all", "a", false, "List each replica, running or not, without its earlier tasks")
+	cmd.Flags().BoolVarP(&ps.all, "all", "a", false, "List each replica and each stopped service, without earlier tasks")
 	cmd.Flags().BoolVar(&ps.noTrunc, "no-trunc", false, "Do not truncate output")
 	cmd.Flags().BoolVarP(&ps.quiet, "quiet", "q", false, "Only display task IDs; with SERVICE, --all or --status, container IDs")
 	cmd.Flags().BoolVar(&ps.services, "services", false, "Only display the names of the services")
@@ -94,6 +95,7 @@ func (ps *composePS) hides(t lifecycle.Task) bool {
 func (ps *composePS) printTasks(ctx context.Context, tasks []lifecycle.Task) error {
 	var plain []swarm.Task
 	for _, t := range tasks {
+		t.ID = cmp.Or(t.ID, t.ServiceID) // rows are told apart by their IDs, and a stopped service has no task
 		plain = append(plain, t.Task)
 	}
 	format := task.DefaultFormat(ps.docker.ConfigFile(), ps.quiet)

@@ -24,6 +24,7 @@ import (
 	"satld/cmd/satl/internal/cmdtree"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/deployment"
+	"satld/internal/util/escape"
 )
 
 // newComposeLogs returns `satl compose logs`, which runs `service logs` for several services at once.
@@ -49,6 +50,11 @@ func newComposeLogs(docker command.Cli, project inProject, file *pflag.Flag) *co
 		aligned := &alignedLogs{Cli: docker, timestamps: cmd.Flag("timestamps").Value.String() == "true"}
 		if err := aligned.measure(cmd.Context(), services); err != nil {
 			return err
+		}
+		for _, s := range services {
+			if deploy.IsScaledToZero(s.Spec) {
+				fmt.Fprintf(docker.Err(), "WARNING: %s is stopped, so its tasks and their logs are gone\n", escape.Line(s.Spec.Name))
+			}
 		}
 		group, ctx := errgroup.WithContext(cmd.Context())
 		cmd.SetContext(ctx)
