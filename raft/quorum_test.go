@@ -44,14 +44,6 @@ func (c faultyTransport) delayed(send func() error) error {
 	return send()
 }
 
-// AppendEntriesPipeline implements hraft.Transport.
-func (c faultyTransport) AppendEntriesPipeline(id hraft.ServerID, to hraft.ServerAddress) (hraft.AppendPipeline, error) {
-	if c.lag.Load() > 0 {
-		return nil, hraft.ErrPipelineReplicationNotSupported
-	}
-	return c.InmemTransport.AppendEntriesPipeline(id, to)
-}
-
 // AppendEntries implements hraft.Transport.
 func (c faultyTransport) AppendEntries(id hraft.ServerID, to hraft.ServerAddress, args *hraft.AppendEntriesRequest, resp *hraft.AppendEntriesResponse) error {
 	return c.delayed(func() error { return c.InmemTransport.AppendEntries(id, to, args, resp) })

@@ -68,27 +68,11 @@ func (r *outageTransport) AppendEntries(id hraft.ServerID, target hraft.ServerAd
 	return err
 }
 
-// AppendEntriesPipeline implements hraft.Transport.
-func (r *outageTransport) AppendEntriesPipeline(id hraft.ServerID, target hraft.ServerAddress) (hraft.AppendPipeline, error) {
-	p, err := r.Transport.AppendEntriesPipeline(id, target)
-	if err != nil {
-		return nil, err
-	}
-	return pipeline{p, r.hung}, nil
-}
-
-// pipeline is a pipeline to a member. It fails while this node's disk hangs.
-type pipeline struct {
-	hraft.AppendPipeline
-	hung func() bool
-}
-
-// AppendEntries implements hraft.AppendPipeline.
-func (p pipeline) AppendEntries(args *hraft.AppendEntriesRequest, resp *hraft.AppendEntriesResponse) (hraft.AppendFuture, error) {
-	if p.hung() {
-		return nil, errHung
-	}
-	return p.AppendPipeline.AppendEntries(args, resp)
+// AppendEntriesPipeline implements hraft.Transport by refusing. After a failed answer, hashicorp/raft stops reading
+// a pipeline, and its next send can then block forever: the member gets heartbeats but no entries, and Close
+// fails. The store writes one transaction at a time, so a pipeline gains little.
+func (*outageTransport) AppendEntriesPipeline(hraft.ServerID, hraft.ServerAddress) (hraft.AppendPipeline, error) {
+	return nil, hraft.ErrPipelineReplicationNotSupported
 }
 
 // InstallSnapshot implements hraft.Transport.
