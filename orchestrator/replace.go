@@ -142,6 +142,9 @@ func (sl *slot) granted(t *api.Task, now time.Time) bool {
 func (sl *slot) underReplacement(now time.Time) bool {
 	var successor *api.Task // the newest task that should run
 	for _, t := range sl.tasks {
+		if successor == nil && toldToStop(t) && len(sl.live()) > 0 {
+			continue // an older task has kept the slot, as after a rollback
+		}
 		if !sl.stateOf(t).Stop.GrantedAt.IsZero() {
 			return sl.stillReplacing(t, successor, now)
 		}

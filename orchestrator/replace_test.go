@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/taskstate"
 )
 
 // TestMayReplace checks the limit of satl.health.replace-parallelism, slot by
@@ -86,5 +88,24 @@ func TestMayReplace(t *testing.T) {
 	v.Service.Spec.Annotations.Labels = map[string]string{LabelParallelism: "1"}
 	if may, grant := MayReplace(v, v.Tasks[0].ID, epoch); !may || grant {
 		t.Error(may, grant)
+	}
+}
+
+// After a start-first update is rolled back, the unhealthy new task stays the newest of its slot.
+func TestRolledBackTaskHoldsNoTurn(t *testing.T) {
+	old, other := taskAt(1, "n1", api.TaskStateRunning, time.Hour), taskAt(2, "n1", api.TaskStateRunning, time.Hour)
+	failed := stop(taskAt(1, "n2", api.TaskStateFailed, time.Minute), epoch)
+	grant := func(state *taskstate.State) { state.Stop.GrantedAt = epoch }
+	taskstate.Update(failed, grant)
+	v := View{Service: serviceOf(2), Tasks: []*api.Task{old, other, failed}, Nodes: upNodes("n1", "n2")}
+	v.Service.Spec.Annotations.Labels = map[string]string{LabelParallelism: "1"}
+	for _, task := range []*api.Task{old, other} {
+		if may, _ := MayReplace(v, task.ID, epoch); !may {
+			t.Errorf("the task of slot %d gets no turn", task.Slot)
+		}
+	}
+	taskstate.Update(old, grant)
+	if may, _ := MayReplace(v, other.ID, epoch); may {
+		t.Error("two slots are replaced at once")
 	}
 }
