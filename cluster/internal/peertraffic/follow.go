@@ -39,8 +39,16 @@ func (t *Exchange) askManager(ctx context.Context, addr string, r peers.Request)
 }
 
 func (t *Exchange) selectManager(except ...string) (string, error) {
-	manager, err := t.AnsweringManagers().Select(except...)
+	manager, err := t.preferredManager(except...)
 	return manager.Addr, err
+}
+
+// preferredManager returns any manager but the given ones, if possible one that answers.
+func (t *Exchange) preferredManager(except ...string) (api.Peer, error) {
+	if manager, err := t.Remotes.Select(append(t.lostManagers(), except...)...); err == nil {
+		return manager, nil
+	}
+	return t.Remotes.Select(except...)
 }
 
 // AnsweringManagers returns the known managers, of which Select prefers those that answer.
@@ -51,8 +59,12 @@ type answeringManagers struct {
 	t *Exchange
 }
 
+// leastWeight is the weight below which a manager falls after about five failed sessions in a row.
+const leastWeight = -remotes.DefaultObservationWeight * 4 / 5
+
+// Select also tries lost managers once the others keep failing: only a manager can tell that one of them is no longer down.
 func (a answeringManagers) Select(except ...string) (api.Peer, error) {
-	if manager, err := a.Remotes.Select(append(a.t.lostManagers(), except...)...); err == nil {
+	if manager, err := a.t.preferredManager(except...); err == nil && a.Weights()[manager] >= leastWeight {
 		return manager, nil
 	}
 	return a.Remotes.Select(except...)

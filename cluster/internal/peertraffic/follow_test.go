@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/remotes"
 )
 
 func TestSessionLeavesLostManagerOnlyForAnother(t *testing.T) {
@@ -37,6 +38,15 @@ func TestSessionLeavesLostManagerOnlyForAnother(t *testing.T) {
 					t.Fatalf("selected %v, %v; want %s", got, err, want)
 				}
 			}
+			for range 5 {
+				w.Remotes.ObserveIfExists(api.Peer{Addr: "other"}, -remotes.DefaultObservationWeight)
+			}
+			for range 100 {
+				if got, err := w.AnsweringManagers().Select(); err == nil && got.Addr == addr {
+					return
+				}
+			}
+			t.Error("the lost manager is never tried, although the other one keeps failing")
 		})
 	}
 }
