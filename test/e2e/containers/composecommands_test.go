@@ -167,6 +167,18 @@ func TestComposeMigratesANewDatabase(t *testing.T) {
 	p.happened("db-stop db-start migrate")
 }
 
+func TestComposeLeavesARunningMigration(t *testing.T) {
+	harness.Parallel(t)
+	file := strings.Replace(commandsProject, "exit ${CODE:-0}", "sleep 1000", 1)
+	p := newUserProject(harness.NewSite(t, 1).Nodes[0], file)
+	p.expect(0, "", "up -d --no-deps migrate")
+	p.happened("migrate")
+	p.expect(0, "", "up -d migrate")
+	if forced := p.Service("shop_migrate").Spec.TaskTemplate.ForceUpdate; forced != 0 {
+		t.Errorf("its new dependency has forced %d updates of the migration", forced)
+	}
+}
+
 // The client talks to the manager, and the tasks run on the worker.
 func TestComposeCommandsReachAWorker(t *testing.T) {
 	harness.Parallel(t)

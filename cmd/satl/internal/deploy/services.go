@@ -64,18 +64,10 @@ func (p *Plan) planServices(ctx context.Context, specs []swarm.ServiceSpec, stac
 	if !stack.Compose {
 		return nil
 	}
-	p.repeatMigrations()
-	return p.identifyReplicas(ctx, stack.Renew)
-}
-
-// repeatMigrations marks the migrations that depend on a new service, directly or not. After `down -v db`, their work is gone.
-func (p *Plan) repeatMigrations() {
-	affected := map[string]bool{}
-	for _, s := range p.Services { // in the start order
-		usesNew := slices.ContainsFunc(s.After, func(d depends.Dependency) bool { return affected[d.Name] })
-		affected[s.Name] = s.Before == nil || usesNew
-		s.repeated = usesNew && depends.IsMigration(s.declared.Labels)
+	if err := p.repeatMigrations(ctx); err != nil {
+		return err
 	}
+	return p.identifyReplicas(ctx, stack.Renew)
 }
 
 // setServices puts services into the plan, in the start order. A rollout waits for the run of a job only if that was written first.

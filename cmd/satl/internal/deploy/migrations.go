@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/docker/docker/api/types/filters"
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/internal/model/depends"
+)
+
+// repeatMigrations marks the migrations that depend on a new service, directly or not. After `down -v db`, their work is gone.
+func (p *Plan) repeatMigrations(ctx context.Context) error {
+	affected := map[string]bool{}
+	for _, s := range p.Services { // in the start order
+		usesNew := slices.ContainsFunc(s.After, func(d depends.Dependency) bool { return affected[d.Name] })
+		affected[s.Name] = s.Before == nil || usesNew
+		if s.Before == nil || !usesNew || !depends.IsMigration(s.declared.Labels) {
+			continue
+		}
+		tasks, err := p.daemon.TaskList(ctx, swarm.TaskListOptions{Filters: filters.NewArgs(filters.Arg("service", s.ID))})
+		if err != nil {
+			return fmt.Errorf("list the tasks of service %s: %w", s.Name, err)
+		}
+		s.repeated = !slices.ContainsFunc(tasks, unfinishedAttempt) // a forced update would interrupt it
+	}
+	return nil
+}
+
+func unfinishedAttempt(t swarm.Task) bool {
+	wanted := t.DesiredState == swarm.TaskStateReady || t.DesiredState == swarm.TaskStateRunning
+	return wanted && t.Status.State != swarm.TaskStateComplete
+}
