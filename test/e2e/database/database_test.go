@@ -44,15 +44,19 @@ func TestDatabaseKeepsItsRows(t *testing.T) {
 	for i, st := range storages {
 		t.Run(st.name, func(t *testing.T) {
 			harness.Parallel(t)
+			where := onOnlyNode
+			if harness.OnLinux(t, "a second node with its own disk needs a mount namespace") {
+				where = []layout{onManager, onWorker}[(seed+uint64(i))%2] // each run has both
+			}
 			kinds := slices.DeleteFunc(slices.Clone(allSteps), func(s *step) bool {
 				losesStorage := s.removesService && st.source == ""
-				return losesStorage || !selected.MatchString(s.name)
+				lacksNode := s.needsWorker && where == onOnlyNode
+				return losesStorage || lacksNode || !selected.MatchString(s.name)
 			})
 			if len(kinds) == 0 {
 				t.Skip("-kinds selects no step for this storage")
 			}
 			steps := schedule(rand.New(rand.NewPCG(seed, uint64(i))), kinds, *stepsFlag)
-			onWorker := (seed+uint64(i))%2 == 1 // each run has databases on both kinds of nodes
 
 			var taken []string
 			defer func() {
@@ -61,7 +65,7 @@ func TestDatabaseKeepsItsRows(t *testing.T) {
 						taken, t.Name(), seed, len(taken), selected)
 				}
 			}()
-			p := startProject(t, images, st, onWorker)
+			p := startProject(t, images, st, where)
 			for _, s := range steps {
 				taken = append(taken, s.name)
 				begun := time.Now()

@@ -6,7 +6,6 @@ import (
 	"archive/tar"
 	"bytes"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"testing/fstest"
@@ -22,7 +21,7 @@ import (
 )
 
 const (
-	clientImage = "client:1" // Debian's PostgreSQL
+	clientImage = "client:1" // the system's PostgreSQL
 	serverImage = "server:1" // the same with the witness, and with a VOLUME as in Docker's official image
 )
 
@@ -37,8 +36,8 @@ func writeImages(t *testing.T) string {
 
 	config := file.Config
 	config.Volumes = map[string]struct{}{dataDir: {}}
-	config.Entrypoint = append([]string{"sh", "-c", witnessScript, "/witness"}, config.Entrypoint...)
-	server, err := mutate.AppendLayers(client, flockLayer(t))
+	config.Entrypoint = append([]string{"/app", "-witness", "/witness/" + witnessSocket}, config.Entrypoint...)
+	server, err := mutate.AppendLayers(client, appLayer(t))
 	must(t, err)
 	server, err = mutate.Config(server, config)
 	must(t, err)
@@ -48,16 +47,13 @@ func writeImages(t *testing.T) string {
 	return path
 }
 
-// flockLayer returns a layer with the host's flock(1), which Debian's busybox lacks. The image's
-// libraries come from the host's release.
-func flockLayer(t *testing.T) v1.Layer {
-	path, err := exec.LookPath("flock")
-	must(t, err)
-	program, err := os.ReadFile(path)
+// appLayer returns a layer with testapp.
+func appLayer(t *testing.T) v1.Layer {
+	program, err := os.ReadFile(filepath.Join(harness.Bin, "testapp"))
 	must(t, err)
 	var layer bytes.Buffer
 	w := tar.NewWriter(&layer)
-	must(t, w.AddFS(fstest.MapFS{"usr/bin/flock": {Data: program, Mode: 0o755}}))
+	must(t, w.AddFS(fstest.MapFS{"app": {Data: program, Mode: 0o755}}))
 	must(t, w.Close())
 	return static.NewLayer(layer.Bytes(), types.DockerUncompressedLayer)
 }

@@ -16,7 +16,7 @@ import (
 	"satld/test/e2e/internal/harness"
 )
 
-// A project is a Compose project on two nodes, with a client that writes to its database.
+// A project is a Compose project, with a client that writes to its database.
 type project struct {
 	t               *testing.T
 	site            *harness.Site
@@ -30,11 +30,23 @@ type project struct {
 	transcript        strings.Builder // of the present step
 }
 
-func startProject(t *testing.T, images string, st storage, onWorker bool) *project {
+// A layout says which nodes a project has, and where its database starts.
+type layout int
+
+const (
+	onManager layout = iota
+	onWorker
+	onOnlyNode
+)
+
+func startProject(t *testing.T, images string, st storage, where layout) *project {
 	dir := projectDir(t)
 	p := &project{t: t, file: filepath.Join(dir, "compose.yaml"), witness: newWitness(t), site: harness.NewSite(t, 1)}
-	p.manager, p.worker = p.site.Nodes[0], p.site.AddNodeWithDisk(dir)
-	p.site.Join(1, "worker")
+	p.manager = p.site.Nodes[0]
+	if where != onOnlyNode {
+		p.worker = p.site.AddNodeWithDisk(dir)
+		p.site.Join(1, "worker")
+	}
 	t.Cleanup(p.explainFailure)
 	t.Cleanup(p.witness.check) // also if a step has failed
 	for _, d := range p.site.Nodes {
@@ -42,21 +54,29 @@ func startProject(t *testing.T, images string, st storage, onWorker bool) *proje
 	}
 	p.satl(0, "swarm", "update", "--preset", "production")
 
-	home, other := harness.Node(t, p.manager), harness.Node(t, p.worker)
-	if onWorker {
-		home, other = other, home
+	first := release{Name: "db", Port: firstPort, Web: webServes, Source: st.source, Witness: p.witness.dir}
+	switch where {
+	case onManager:
+		p.deployOn(first, p.manager, p.worker)
+	case onWorker:
+		p.deployOn(first, p.worker, p.manager)
+	case onOnlyNode:
+		p.deploy(first)
 	}
-	t.Logf("the database starts on node %s (the worker: %t)", home, onWorker)
-	p.satl(0, "node", "update", "--availability", "pause", other)
-	p.deploy(release{Name: "db", Port: firstPort, Web: webServes, Source: st.source, Witness: p.witness.path})
-	p.satl(0, "node", "update", "--availability", "active", other)
-	// With these tasks, the scheduler prefers the node that lacks the data.
-	p.satl(0, "service", "create", "-d", "--no-resolve-image", "--name", "ballast", "--replicas", "2", "--constraint", "node.id=="+home,
-		"--restart-delay", "100ms", "--stop-signal", "KILL", "app:1", "sleep", "1000000")
-
 	p.load = p.site.StartRowLoad(password, firstPort, secondPort)
 	p.check("the first deploy")
 	return p
+}
+
+// deployOn starts the database on one node, and then makes the scheduler prefer the other, which lacks the data.
+func (p *project) deployOn(first release, homeNode, otherNode *harness.Daemon) {
+	home, other := harness.Node(p.t, homeNode), harness.Node(p.t, otherNode)
+	p.t.Logf("the database starts on node %s (the worker: %t)", home, homeNode == p.worker)
+	p.satl(0, "node", "update", "--availability", "pause", other)
+	p.deploy(first)
+	p.satl(0, "node", "update", "--availability", "active", other)
+	p.satl(0, "service", "create", "-d", "--no-resolve-image", "--name", "ballast", "--replicas", "2", "--constraint", "node.id=="+home,
+		"--restart-delay", "100ms", "--stop-signal", "KILL", "app:1", "sleep", "1000000")
 }
 
 // projectDir returns a new directory outside /tmp, where satld would expect data to vanish.
@@ -119,7 +139,7 @@ func (p *project) awaitTask(service string) harness.Task {
 func (p *project) check(after string) {
 	p.t.Helper()
 	p.witness.check() // after an overlap, the database may never serve again
-	harness.Eventually(p.t, time.Minute, "both nodes are ready after "+after, func() bool {
+	harness.Eventually(p.t, time.Minute, "all nodes are ready after "+after, func() bool {
 		var nodes []swarm.Node
 		p.manager.MustCall("GET", "/nodes", nil, &nodes)
 		return !slices.ContainsFunc(nodes, func(n swarm.Node) bool { return n.Status.State != swarm.NodeStateReady })
@@ -127,8 +147,8 @@ func (p *project) check(after string) {
 	p.awaitTask(p.current.service())
 	p.load.Check(after)
 	p.witness.check()
-	if p.load.Query(holdsLock)[0] != 1 {
-		p.t.Fatalf("the server lacks the witness's lock after %s, so an overlap could go unnoticed", after)
+	if n := p.witness.running(); n != 1 {
+		p.t.Fatalf("the witness sees %d servers after %s, so an overlap could go unnoticed", n, after)
 	}
 	if got := p.load.Query("SHOW cluster_name")[0]; got != p.current.Version {
 		p.t.Fatalf("version %d serves after %s, want %d", got, after, p.current.Version)

@@ -29,7 +29,7 @@ type release struct {
 	Port    int
 	Web     webScript
 	Source  string // see storage
-	Witness string // path of the witness's FIFO
+	Witness string // the witness's directory
 }
 
 func (r release) service() string { return "shop_" + r.Name }

@@ -17,8 +17,9 @@ type step struct {
 	name           string
 	take           func(*project)
 	weight         int
-	deploys        bool  // it changes what a rollback returns to
-	removesService bool  // as in Docker, that gives up a volume without a name
+	deploys        bool // it changes what a rollback returns to
+	removesService bool // as in Docker, that gives up a volume without a name
+	needsWorker    bool
 	undoes         *step // must be the last deploy before it
 }
 
@@ -41,9 +42,9 @@ var (
 		{name: "down-up", take: downAndUp, weight: 8, deploys: true, removesService: true},
 		{name: "kill-task", take: killTask, weight: 10},
 		{name: "kill-manager", take: killManager, weight: 6},
-		{name: "kill-worker", take: killWorker, weight: 6},
-		{name: "kill-worker-until-down", take: killWorkerUntilDown, weight: 1}, // slow: it waits for missed heartbeats
-		{name: "drain", take: drain, weight: 6},
+		{name: "kill-worker", take: killWorker, weight: 6, needsWorker: true},
+		{name: "kill-worker-until-down", take: killWorkerUntilDown, weight: 1, needsWorker: true}, // slow: it waits for missed heartbeats
+		{name: "drain", take: drain, weight: 6, needsWorker: true},
 	}
 )
 

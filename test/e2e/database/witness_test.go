@@ -4,69 +4,107 @@ package database
 
 import (
 	"errors"
+	"net"
 	"os/exec"
 	"path/filepath"
-	"strings"
+	"slices"
+	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"satld/test/e2e/internal/harness"
 )
 
 // A witness learns from the kernel whether two servers have run at once, on any nodes and however briefly.
 //
-// Before a server starts, it tries to lock a FIFO. All its processes inherit the descriptor, so the lock lasts until
-// the last one has ended. If the lock is taken, the server writes that to the FIFO, and starts all the same.
-// Both work on a read-only mount, which gives satld no reason to keep tasks apart or on a node.
+// Before a server starts, `testapp -witness` connects to a unix socket, and waits for an answer. The connection lasts until the
+// server's last process has ended. This works on a read-only mount, which gives satld no reason to keep tasks apart or on a node.
 type witness struct {
-	t    *testing.T
-	path string
-	fd   int // keeps the reports of servers that have ended
+	t   *testing.T
+	dir string // has witnessSocket
+
+	mu       sync.Mutex
+	servers  []*net.UnixConn
+	overlaps []time.Time
 }
 
-// witnessScript runs a server. $0 is the FIFO, and the arguments are the command. A second server
-// takes the lock once it is free, so that an overlap in a deploy does not hide one in its rollback.
-const witnessScript = `exec 9<>"$0"
-if ! flock -n 9; then
-	echo "at $(date +%T), $(hostname) started $*" >&9
-	flock 9 &
-fi
-exec "$@"`
-
-// holdsLock returns 1 if the process that answers the query has inherited the lock.
-const holdsLock = `SELECT count(*) WHERE pg_read_file('/proc/self/fdinfo/9') LIKE '%FLOCK%'`
+const witnessSocket = "socket"
 
 func newWitness(t *testing.T) *witness {
-	path := filepath.Join(t.TempDir(), "witness")
-	must(t, syscall.Mkfifo(path, 0o600))
-	fd, err := syscall.Open(path, syscall.O_RDWR|syscall.O_NONBLOCK|syscall.O_CLOEXEC, 0)
+	w := &witness{t: t, dir: projectDir(t)}
+	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: filepath.Join(w.dir, witnessSocket)})
 	must(t, err)
-	t.Cleanup(func() { must(t, syscall.Close(fd)) })
-	return &witness{t: t, path: path, fd: fd}
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		for {
+			conn, err := listener.AcceptUnix()
+			if err != nil {
+				return // no server starts without an answer, so the test notices
+			}
+			t.Cleanup(func() { conn.Close() })
+			w.admit(conn)
+		}
+	})
+	t.Cleanup(func() {
+		listener.Close()
+		serving.Wait()
+	})
+	return w
 }
 
-// overlaps returns a line for each server that has started beside another since the last call.
-func (w *witness) overlaps() string {
-	reports := make([]byte, 64<<10)
-	n, err := syscall.Read(w.fd, reports)
-	if errors.Is(err, syscall.EAGAIN) {
-		return ""
+func (w *witness) admit(conn *net.UnixConn) {
+	others := w.running()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if others > 0 {
+		w.overlaps = append(w.overlaps, time.Now())
 	}
-	must(w.t, err)
-	return string(reports[:n])
+	if _, err := conn.Write([]byte{0}); err == nil { // or it was killed already
+		w.servers = append(w.servers, conn)
+	}
+}
+
+// running counts the servers that still have a process.
+func (w *witness) running() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.servers = slices.DeleteFunc(w.servers, hasEnded)
+	return len(w.servers)
+}
+
+// hasEnded asks the kernel without waiting. A goroutine that reads would see the end too late.
+func hasEnded(conn *net.UnixConn) bool {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return true
+	}
+	var readErr error
+	err = raw.Control(func(fd uintptr) { _, readErr = syscall.Read(int(fd), make([]byte, 1)) })
+	return err != nil || !errors.Is(readErr, syscall.EAGAIN)
+}
+
+// takeOverlaps returns when a server has started beside another since the last call.
+func (w *witness) takeOverlaps() (times []time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	times, w.overlaps = w.overlaps, nil
+	return times
 }
 
 func (w *witness) check() {
 	w.t.Helper()
-	if reports := w.overlaps(); reports != "" {
-		w.t.Fatalf("two servers ran at once: %s", reports)
+	if times := w.takeOverlaps(); len(times) > 0 {
+		w.t.Fatalf("two servers ran at once at %v", times)
 	}
 }
 
 func TestWitness(t *testing.T) {
 	harness.RequireTools(t)
 	w := newWitness(t)
-	server := func(argv ...string) []string { return append([]string{"sh", "-c", witnessScript, w.path}, argv...) }
+	server := func(argv ...string) []string {
+		return append([]string{filepath.Join(harness.Bin, "testapp"), "-witness", filepath.Join(w.dir, witnessSocket)}, argv...)
+	}
 	for _, c := range []struct {
 		name     string
 		argv     []string
@@ -80,8 +118,8 @@ func TestWitness(t *testing.T) {
 		if err != nil || string(out) != "served\n" {
 			t.Errorf("%s: %v: %s", c.name, err, out)
 		}
-		if got := w.overlaps(); strings.Count(got, "\n") != c.overlaps {
-			t.Errorf("%s: got %q, want %d reports", c.name, got, c.overlaps)
+		if got := w.takeOverlaps(); len(got) != c.overlaps {
+			t.Errorf("%s: got %v, want %d overlaps", c.name, got, c.overlaps)
 		}
 	}
 }

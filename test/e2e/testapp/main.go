@@ -45,7 +45,11 @@ func main() {
 	root := flag.String("root", "", "serve the files of this directory instead")
 	master := flag.String("puppet", "", "do only what the test behind this unix socket says")
 	grpc := flag.Bool("grpc", false, "also serve a method of gRPC that answers like /work")
+	witness := flag.String("witness", "", "run the arguments as a command that stays connected to this unix socket")
 	flag.Parse()
+	if *witness != "" {
+		log.Fatal(witnessed(*witness, flag.Args()))
+	}
 	runtime.GOMAXPROCS(1) // its threads would mostly wake each other
 	if *socket != "" {
 		http.DefaultClient.Transport = unixTransport(*socket)

@@ -33,54 +33,60 @@ func (freeBSD) addCommands(root *imageRoot) error {
 	for _, applet := range []string{"httpd", "nc", "nslookup", "setsid", "sha256sum", "wget"} {
 		root.file("bin/"+applet, 0o755, []byte("#!/bin/sh\nexec /app "+applet+` "$@"`+"\n"))
 	}
-	libraries := map[string]bool{}
 	for dir, names := range map[string]string{"bin/": hostCommands, "libexec/": "stat ping"} {
 		for name := range strings.FieldsSeq(names) {
 			path, err := exec.LookPath(name)
 			if err != nil {
 				return err
 			}
-			root.copy(dir+name, path)
-			if err := addLibraries(root, path, libraries); err != nil {
-				return fmt.Errorf("add the libraries of %s: %w", path, err)
+			if err := addLinked(root, dir+name, path); err != nil {
+				return err
 			}
 		}
 	}
 	return addUsers(root)
 }
 
-// addLibraries adds the libraries that a file needs, unless they are in added.
-func addLibraries(root *imageRoot, path string, added map[string]bool) error {
+// addLinked adds a program or library of the host under a name, with the libraries that it needs.
+func addLinked(root *imageRoot, name, path string) error {
+	if root.names[name] {
+		return nil
+	}
+	root.copy(name, path)
 	file, err := elf.Open(path)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	names, err := file.ImportedLibraries()
+	libraries, err := file.ImportedLibraries()
 	if err != nil {
 		return err
 	}
-	for _, name := range names {
-		if added[name] {
-			continue
-		}
-		added[name] = true
-		library := "/lib/" + name
-		if _, err := os.Stat(library); err != nil {
-			library = "/usr" + library
-		}
-		root.copy("lib/"+name, library)
-		if err := addLibraries(root, library, added); err != nil {
-			return err
+	for _, library := range libraries {
+		if err := addLibrary(root, library); err != nil {
+			return fmt.Errorf("add the libraries of %s: %w", path, err)
 		}
 	}
 	return nil
 }
 
+func addLibrary(root *imageRoot, name string) error {
+	for _, dir := range []string{"/lib/", "/usr/lib/", "/usr/local/lib/"} {
+		if _, err := os.Stat(dir + name); err == nil {
+			return addLinked(root, "lib/"+name, dir+name)
+		}
+	}
+	return fmt.Errorf("%s is not installed", name)
+}
+
 // addUsers adds the databases that libc reads instead of /etc/passwd.
 func addUsers(root *imageRoot) error {
 	master := filepath.Join(Scratch, "master.passwd")
-	if err := os.WriteFile(master, []byte("root:*:0:0::0:0:root:/root:/bin/sh\nweb:*:1000:1000::0:0:web:/tmp:/bin/sh\n"), 0o600); err != nil {
+	const users = `root:*:0:0::0:0:root:/root:/bin/sh
+postgres:*:770:770::0:0:postgres:/tmp:/bin/sh
+web:*:1000:1000::0:0:web:/tmp:/bin/sh
+`
+	if err := os.WriteFile(master, []byte(users), 0o600); err != nil {
 		return err
 	}
 	if _, err := execute("pwd_mkdb", "-d", Scratch, master); err != nil {

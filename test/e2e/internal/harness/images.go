@@ -4,21 +4,16 @@ package harness
 
 import (
 	"bytes"
-	"compress/gzip"
 	"errors"
-	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
@@ -28,20 +23,7 @@ import (
 // AppImage returns the path of an archive with app:1 and app:2, which contain
 // the test server, a shell and the usual commands.
 var AppImage = once("app", func() (string, error) {
-	root, err := appRoot()
-	if err != nil {
-		return "", err
-	}
-	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(root)), nil },
-		tarball.WithCompressionLevel(gzip.NoCompression)) // cheap to unpack: almost every test loads it
-	if err != nil {
-		return "", err
-	}
-	img, err := mutate.AppendLayers(empty.Image, layer)
-	if err != nil {
-		return "", err
-	}
-	img, err = mutate.Config(img, v1.Config{Entrypoint: nil, Cmd: []string{"/app"}, Env: []string{"PATH=/bin"}, WorkingDir: "/tmp"})
+	img, err := imageOf(addApp, v1.Config{Entrypoint: nil, Cmd: []string{"/app"}, Env: []string{"PATH=/bin"}, WorkingDir: "/tmp"})
 	if err != nil {
 		return "", err
 	}
@@ -110,36 +92,25 @@ var ReplicatedImage = packagesImage("replicated", "debian:12")
 // PHPImage returns the path of an archive with nginx and php-fpm, php:fpm. Only benchmarks use it.
 var PHPImage = packagesImage("php", "php:fpm")
 
-var errNoDebian = errors.New("its image is made of Debian's packages")
+var errNoPackages = errors.New("the packages for its image are missing")
 
-// packagesImage returns a function that makes an image from Debian's packages once, with scripts/make-KIND-image.
+// packagesImage returns a function that makes an image from the system's packages once.
 func packagesImage(kind, tag string) func() (string, error) {
 	return once(kind, func() (string, error) {
-		if runtime.GOOS != "linux" {
-			return "", errNoDebian
-		}
 		out := filepath.Join(imageDir(), kind+".tar")
-		script, err := filepath.Abs("../../../scripts/make-" + kind + "-image")
-		if err != nil {
-			return "", err
-		}
-		argv := append(outside(), script, out, tag)                                       // apt needs the network
-		if said, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil { //nolint:gosec // our own script
-			return "", fmt.Errorf("%s: %w\n%s", filepath.Base(script), err, said)
-		}
-		return out, nil
+		return out, local.writeImage(kind, tag, out)
 	})
 }
 
-// SkipWithoutPackages skips the test if err says that Debian's packages cannot be downloaded. Other
+// SkipWithoutPackages skips the test if err says that the packages are not available. Other
 // errors fail it.
 func SkipWithoutPackages(t *testing.T, err error) {
 	t.Helper()
 	if err == nil {
 		return
 	}
-	if errors.Is(err, errNoDebian) {
-		LinuxOnly(t, err.Error())
+	if errors.Is(err, errNoPackages) {
+		t.Skipf("SKIPPED: %v", err)
 	}
 	for _, why := range []string{"apt-", "Unable to locate", "Failed to fetch", "Could not resolve", "Temporary failure"} {
 		if strings.Contains(err.Error(), why) {

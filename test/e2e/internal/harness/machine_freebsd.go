@@ -27,9 +27,6 @@ var local system = freeBSD{}
 // nodesDir is the default directory for temporary files, so that nodes use ZFS if the host does.
 const nodesDir = ""
 
-// outside returns no arguments, because the tests are in the host's network.
-func outside() []string { return nil }
-
 func (freeBSD) tools() []string { return []string{"ocijail", "pfctl", "docker"} }
 
 func (freeBSD) run(tests func() int) int {
@@ -63,7 +60,7 @@ func prepare() (err error) {
 		return err
 	}
 	// Jails cannot load modules.
-	if _, err := execute("sh", "-ec", `for m in if_bridge if_epair nullfs tmpfs fdescfs; do kldstat -qm $m || kldload -n $m; done
+	if _, err := execute("sh", "-ec", `for m in if_bridge if_epair if_vxlan nullfs tmpfs fdescfs; do kldstat -qm $m || kldload -n $m; done
 		ifconfig bridge create name $0
 		ifconfig $0 inet $1/32 up
 		ifconfig $0 inet6 -ifdisabled no_dad

@@ -54,10 +54,6 @@ func (linux) run(tests func() int) int {
 	})
 }
 
-// outside returns the arguments that run a command in the host's network, from
-// the root directory.
-func outside() []string { return nettest.Outside() }
-
 // prepare gives the namespace an interface, a resolver, and a nodesDir that is large enough.
 func prepare() error {
 	for _, args := range []string{
@@ -161,3 +157,12 @@ func (linux) rules(d *Daemon) (string, error) {
 }
 
 func (linux) flushRules(d *Daemon) { mustExecute(d.T, d.InNamespace("nft", "flush", "ruleset")...) }
+
+func (linux) writeImage(kind, tag, path string) error {
+	script, err := filepath.Abs("../../../scripts/make-" + kind + "-image")
+	if err != nil {
+		return err
+	}
+	_, err = execute(append(nettest.Outside(), script, path, tag)...) // apt needs the network
+	return err
+}

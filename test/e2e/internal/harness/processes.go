@@ -56,3 +56,15 @@ func (d *Daemon) PidOf(name string) int {
 	}
 	return c.State.Pid
 }
+
+// ParentOf returns the parent of a process that must exist.
+func ParentOf(t *testing.T, pid int) int {
+	t.Helper()
+	for _, p := range Procs() {
+		if p.Pid == pid {
+			return p.Ppid
+		}
+	}
+	t.Fatalf("process %d does not exist", pid)
+	return 0
+}

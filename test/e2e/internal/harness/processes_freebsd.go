@@ -118,3 +118,12 @@ func (d *Daemon) LogPeak(after string) {
 	d.T.Helper()
 	d.T.Logf("after %s: %+v", after, UsageOf(d.T, d.Cmd.Process.Pid))
 }
+
+// ProgramOf describes the file that a process runs. It fails if that has been replaced.
+func ProgramOf(pid int) (os.FileInfo, error) {
+	path, err := unix.SysctlArgs("kern.proc.pathname", pid)
+	if err != nil {
+		return nil, err
+	}
+	return os.Stat(path)
+}

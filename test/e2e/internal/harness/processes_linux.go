@@ -53,3 +53,6 @@ func ProcessAlive(pid int) bool {
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	return err == nil && !bytes.Contains(data, []byte(") Z "))
 }
+
+// ProgramOf describes the file that a process runs.
+func ProgramOf(pid int) (os.FileInfo, error) { return os.Stat(fmt.Sprintf("/proc/%d/exe", pid)) }

@@ -34,6 +34,8 @@ type machine interface {
 	cleanupMayPass(output string, since time.Time) bool
 	// addCommands adds a shell and the usual commands to an image.
 	addCommands(root *imageRoot) error
+	// writeImage writes an archive with an image of the system's packages, such as that of the kind "postgres".
+	writeImage(kind, tag, path string) error
 	processes() []Proc
 	// mounts returns a line for each mount that a daemon sees, except those of provide.
 	mounts(d *Daemon) ([]string, error)
@@ -45,6 +47,8 @@ type machine interface {
 
 // wiring connects the namespaces of a site.
 type wiring interface {
+	// tryTunnel returns an error if a namespace cannot have a VXLAN interface.
+	tryTunnel(t *testing.T) error
 	addHub(s *Site)
 	// plug creates a namespace whose interface eth0 is on the hub, and has an IPv4 address.
 	plug(s *Site, ns, addr string)
@@ -55,11 +59,27 @@ type wiring interface {
 	dial(ctx context.Context, ns, network, addr string) (net.Conn, error)
 }
 
-// Reasons for LinuxOnly and OnLinux that several tests share.
-const (
-	NeedsTunnels  = "sends traffic between nodes, and a node that is a jail may not configure vxlan(4)"
-	NeedsResolver = "needs the harness's resolver in /etc/resolv.conf, which takes a mount namespace"
-)
+// NeedsResolver is a reason for LinuxOnly and OnLinux that several tests share.
+const NeedsResolver = "needs the harness's resolver in /etc/resolv.conf, which takes a mount namespace"
+
+// RequireTunnels skips the test unless the tasks of a site can reach those of other nodes.
+func RequireTunnels(t *testing.T) {
+	t.Helper()
+	if !HasTunnels(t) {
+		t.SkipNow()
+	}
+}
+
+// HasTunnels is RequireTunnels for a part of a test.
+func HasTunnels(t *testing.T) bool {
+	t.Helper()
+	RequireTools(t)
+	err := local.tryTunnel(t)
+	if err != nil {
+		t.Logf("SKIPPED: traffic between nodes: %v", err)
+	}
+	return err == nil
+}
 
 // LinuxOnly skips the test on other systems.
 func LinuxOnly(t *testing.T, why string) {

@@ -4,6 +4,7 @@ package harness
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -23,14 +24,25 @@ func addJail(t *testing.T, name string) {
 	if _, err := unix.SysctlRaw("security.jail.param.allow.mount.zfs"); err == nil {
 		params = append(params, "allow.mount.zfs")
 	}
+	host, err := os.Hostname() // as in a network namespace
+	must(t, err)
 	undoAfter(t, "jail -R "+name)
-	mustExecute(t, append([]string{"jail", "-c", "name=" + name}, params...)...)
+	mustExecute(t, append([]string{"jail", "-c", "name=" + name, "host.hostname=" + host}, params...)...)
 }
 
 // inJail runs a script in a jail. Its arguments begin with $1.
 func inJail(t *testing.T, name, script string, args ...string) {
 	t.Helper()
 	mustExecute(t, append([]string{"jexec", name, "sh", "-ec", script, "sh"}, args...)...)
+}
+
+func (freeBSD) tryTunnel(t *testing.T) error {
+	name := fmt.Sprintf("se%x%dt", os.Getpid(), daemons.Add(1))
+	addJail(t, name)
+	if _, err := execute("jexec", name, "sh", "-ec", "ifconfig vxlan0 create; ifconfig vxlan0 vxlanid 1"); err != nil {
+		return fmt.Errorf("this kernel lets no jail configure vxlan(4): %w", err)
+	}
+	return nil
 }
 
 // The hub is a jail too, so that the host's pf does not see the site's packets.

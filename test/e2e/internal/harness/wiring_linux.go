@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"sync"
 	"syscall"
+	"testing"
 
 	"github.com/vishvananda/netns"
 )
@@ -77,3 +78,5 @@ func (linux) dial(ctx context.Context, ns, network, addr string) (net.Conn, erro
 	d := net.Dialer{Control: func(string, string, syscall.RawConn) error { leave(); return nil }}
 	return d.DialContext(ctx, network, addr)
 }
+
+func (linux) tryTunnel(*testing.T) error { return nil }
