@@ -11,7 +11,9 @@ import (
 )
 
 // sharedSuites are the end-to-end packages that run on both systems.
-var sharedSuites = []string{"test/e2e/containers", "test/e2e/health", "test/e2e/services", "test/e2e/traffic", "test/e2e/volumes"}
+var sharedSuites = []string{
+	"test/e2e/cluster", "test/e2e/containers", "test/e2e/database", "test/e2e/health", "test/e2e/services", "test/e2e/traffic", "test/e2e/volumes",
+}
 
 // listFreeBSDTests prints the tests for a FreeBSD host, also on another system.
 func listFreeBSDTests(w io.Writer) error {

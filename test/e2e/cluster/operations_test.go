@@ -186,8 +186,8 @@ func TestBackupRestore(t *testing.T) {
 	s.Cut(0, true)
 
 	restore := func(file string) (string, error) {
-		args := append([]string{"--net=" + harness.NetnsDir + c.Netns, "--", filepath.Join(harness.Bin, "satld"), "restore", file}, c.Flags()...)
-		cmd := exec.Command("nsenter", args...)
+		argv := append(c.InNamespace(c.Program(), "restore", file), c.Flags()...)
+		cmd := exec.Command(argv[0], argv[1:]...)
 		cmd.Stdin = strings.NewReader("correct horse\n")
 		out, err := cmd.CombinedOutput()
 		return string(out), err

@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -125,8 +124,8 @@ func TestStore4(t *testing.T) {
 			!strings.Contains(string(out), "--force-new-cluster") || strings.Contains(string(out), "panic") {
 			t.Errorf("%s: got %v, want exit status 1, the file's name and advice: %s", what, err, out)
 		}
-		if data, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(c.State.Pid), "cmdline")); err != nil || len(data) == 0 {
-			t.Fatalf("%s: the container is gone: %v", what, err)
+		if !harness.ProcessAlive(c.State.Pid) {
+			t.Fatalf("%s: the container is gone", what)
 		}
 	}
 	if err := os.WriteFile(db, good, 0o600); err != nil {

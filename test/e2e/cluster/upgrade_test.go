@@ -21,7 +21,6 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"satld/jail/procstat"
 	"satld/test/e2e/internal/harness"
 )
 
@@ -55,6 +54,9 @@ func TestUpgrade(t *testing.T) {
 
 // testUpgrade upgrades a cluster of one manager, and a node for each of the roles.
 func testUpgrade(t *testing.T, release string, roles ...string) {
+	if len(roles) > 0 {
+		harness.RequireTunnels(t)
+	}
 	u := newUpgrade(t, release, roles)
 	u.deploy()
 	tasks := containerPIDs(u.Site, "web", -1)
@@ -178,7 +180,7 @@ func (u *upgrade) deploy() {
 		d.Docker("run", "--name", "stopped", "app:1", "sh", "-c", "echo run >>file; cat file")
 		harness.Eventually(u.T, time.Minute, "the container handles signals", func() bool { return d.Docker("logs", "meanwhile") == "on" })
 		pid := d.PidOf("counter")
-		u.before = append(u.before, beforeUpgrade{shim: parentOf(u.T, pid), counter: pid})
+		u.before = append(u.before, beforeUpgrade{shim: harness.ParentOf(u.T, pid), counter: pid})
 		harness.Eventually(u.T, time.Minute, fmt.Sprintf("all tasks answer through node %d", i), func() bool {
 			seen := u.CountAnswers(u.Addr(i)+":8080", 3*len(u.Nodes))
 			return len(seen) == len(u.Nodes) && !strings.Contains(fmt.Sprint(seen), "error")
@@ -211,7 +213,7 @@ func (u *upgrade) upgradeNode(i int) {
 		t.Errorf("node %d: at the gateway in an old container's resolv.conf, counter is %q, want %s", i, got, want)
 	}
 	d.Docker("run", "-d", "--name", "new", "app:1", "sleep", "10000")
-	runs, err1 := os.Stat(fmt.Sprintf("/proc/%d/exe", parentOf(t, d.PidOf("new"))))
+	runs, err1 := harness.ProgramOf(harness.ParentOf(t, d.PidOf("new")))
 	installed, err2 := os.Stat(d.Program())
 	if err := errors.Join(err1, err2); err != nil || !os.SameFile(runs, installed) {
 		t.Errorf("node %d: the shim of a new container does not run the installed program: %v", i, err)
@@ -342,24 +344,11 @@ func checkSlowReader(d *harness.Daemon) {
 	d.T.Helper()
 	for _, flags := range []string{"", "--rm"} {
 		script := `docker "$@" run ` + flags + ` app:1 head -c 60000000 /dev/zero | (sleep 4; wc -c)`
-		out, err := exec.Command("bash", "-o", "pipefail", "-c", script, "bash", "-H", "unix://"+d.Sock).CombinedOutput()
+		out, err := exec.Command(harness.BySystem("bash", "sh"), "-o", "pipefail", "-c", script, "sh", "-H", "unix://"+d.Sock).CombinedOutput()
 		if err != nil || strings.TrimSpace(string(out)) != "60000000" {
 			d.T.Errorf("%s: %v: %s", script, err, out)
 		}
 	}
-}
-
-func parentOf(t *testing.T, pid int) int {
-	t.Helper()
-	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		t.Fatal(err)
-	}
-	stat, err := procstat.Parse(string(data))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return stat.Parent
 }
 
 // testUpgradeWithSocket upgrades satld under a container that the release has started with the socket.

@@ -72,7 +72,7 @@ func expectRuns(t *testing.T, dir, want string) {
 
 // A stack moves between releases as a whole, runs no job on its way back, and loses no request.
 func TestReleasesUnderLoad(t *testing.T) {
-	harness.LinuxOnly(t, harness.NeedsTunnels)
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	site, data := harness.NewSite(t, 2), harness.ControlDir(t)
 	site.Join(1, "manager")

@@ -56,7 +56,7 @@ func TestDrainOutlastsTTL(t *testing.T) {
 // What a task has sent arrives after it has ended, on every way to it. Neither its successor nor
 // its removal waits for that.
 func TestDeliveryAfterExit(t *testing.T) {
-	harness.LinuxOnly(t, harness.NeedsTunnels)
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	const size = 300_000
 	s := harness.NewSite(t, 2)

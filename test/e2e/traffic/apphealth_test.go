@@ -14,7 +14,7 @@ import (
 
 // An application whose status file is unhealthy on one of two nodes is reported, and with a label loses its traffic there.
 func TestTrafficFollowsTheApplication(t *testing.T) {
-	harness.LinuxOnly(t, harness.NeedsTunnels)
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	s.Join(1, "worker")

@@ -19,7 +19,7 @@ import (
 
 // Clients that keep their connections leave a task on another node when it is ejected, and when its machine is lost.
 func TestConnectionsLeaveBrokenTask(t *testing.T) {
-	harness.LinuxOnly(t, harness.NeedsTunnels)
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	a, b := s.Nodes[0], s.Nodes[1]

@@ -105,7 +105,7 @@ func TestCanaries(t *testing.T) {
 
 // A blue-green switch loses no request, although the leader is killed during the hold and right after the promotion.
 func TestBlueGreen(t *testing.T) {
-	harness.LinuxOnly(t, harness.NeedsTunnels)
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	f := canarySite(t, 3, "--label=satl.update.canaries=all", "--label=satl.update.canary-traffic=none")
 	d, blue := f.Nodes[0], awaitTasks(f, harness.WebReplicas)

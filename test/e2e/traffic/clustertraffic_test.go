@@ -17,7 +17,7 @@ import (
 // nodes. An unhealthy task leaves the pools of all nodes, and names resolve
 // across nodes.
 func TestTrafficAcrossNodes(t *testing.T) {
-	harness.LinuxOnly(t, harness.NeedsTunnels)
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 3)
 	a, b, c := s.Nodes[0], s.Nodes[1], s.Nodes[2]

@@ -11,7 +11,7 @@ import (
 
 // Tasks on two nodes reach each other although their probes never pass.
 func TestStartingMembersReachEachOther(t *testing.T) {
-	harness.LinuxOnly(t, harness.NeedsTunnels)
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	manager := s.Nodes[0]

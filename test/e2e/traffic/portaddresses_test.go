@@ -24,7 +24,7 @@ const boundProject = `services:
 `
 
 func TestPortsOnOneAddress(t *testing.T) {
-	harness.LinuxOnly(t, harness.NeedsTunnels)
+	harness.RequireTunnels(t)
 	requireIPv6(t)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 2)

@@ -19,7 +19,7 @@ func addressIn(d *harness.Daemon, container, network string) string {
 // Clients on both nodes keep reaching a single replica at the address of its first task, and at the
 // virtual IP, while it moves between the nodes and satld restarts.
 func TestLearnedAddressesLeadToTheService(t *testing.T) {
-	harness.LinuxOnly(t, harness.NeedsTunnels)
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	a, b := s.Nodes[0], s.Nodes[1]

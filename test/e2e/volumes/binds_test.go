@@ -127,7 +127,7 @@ func TestTaskWaitsForItsDisk(t *testing.T) {
 	d.Docker("service", "scale", "-d", "db=0")
 	harness.Eventually(t, time.Minute, "db has no task", func() bool { return len(d.Tasks("db")) == 0 })
 
-	run("umount", "-l", dir)
+	run("umount", harness.BySystem("-l", "-f"), dir)
 	d.Docker("service", "scale", "-d", "db=1")
 	awaitTaskError(d, "db", "is missing on node")
 	d.ExpectSatl(1, "is not mounted", "status db")
@@ -136,7 +136,7 @@ func TestTaskWaitsForItsDisk(t *testing.T) {
 	}
 
 	run("mount", "-t", "tmpfs", "disk", dir)
-	defer run("umount", "-l", dir)
+	defer run("umount", harness.BySystem("-l", "-f"), dir)
 	awaitRow()
 }
 

@@ -65,7 +65,7 @@ func TestUnmountedDiskWaitsAfterDown(t *testing.T) {
 			disk := s.dir + "/disk"
 			must(t, os.Mkdir(disk, 0o755))
 			must(t, exec.Command("mount", "-t", "tmpfs", "disk", disk).Run())
-			unmount := sync.OnceFunc(func() { must(t, exec.Command("umount", "-l", disk).Run()) })
+			unmount := sync.OnceFunc(func() { must(t, exec.Command("umount", harness.BySystem("-l", "-f"), disk).Run()) })
 			defer unmount()
 			s.run("up", "")
 			s.exec("db", writeRows)
