@@ -138,6 +138,7 @@ func TestBuildAfterCrash(t *testing.T) {
 	d.Kill()
 	_ = cmd.Wait() // the connection is lost
 	// A transfer that the crash interrupts has replaced a file of a context, but not its checksum.
+	mountBuildDatasets(t, d)
 	received, err := filepath.Glob(filepath.Join(d.State, "builds", "*", "*", "data"))
 	if err != nil || len(received) == 0 {
 		t.Fatalf("satld has not kept the context: %v", err)
@@ -165,6 +166,24 @@ func TestBuildAfterCrash(t *testing.T) {
 	checkNoBuild(t, d)
 }
 
+// mountBuildDatasets mounts the roots of builds that are ZFS datasets. satld mounts one only while a build uses it.
+func mountBuildDatasets(t *testing.T, d *harness.Daemon) {
+	t.Helper()
+	list, err := exec.Command("zfs", "list", "-rH", "-o", "name,mounted,mountpoint", d.State).Output()
+	if err != nil {
+		return // the state directory is not on ZFS
+	}
+	for line := range strings.Lines(string(list)) {
+		name, _, unmounted := strings.Cut(line, "\tno\t"+d.State+"/builds/")
+		if !unmounted {
+			continue
+		}
+		if out, err := exec.Command("zfs", "mount", name).CombinedOutput(); err != nil {
+			t.Fatalf("mount %s: %v: %s", name, err, out)
+		}
+	}
+}
+
 // buildWithSession builds as buildx does, and then as docker 20.10.
 func buildWithSession(t *testing.T, d *harness.Daemon, dir string) {
 	harness.WriteFile(t, filepath.Join(dir, "data"), "data\n")
@@ -188,7 +207,7 @@ CMD ["cat", "/data", "/secret"]
 	if got, err := b.RunAsDocker20(t.Context(), nil); err != nil || got != id {
 		t.Errorf("docker 20.10 built %s, %v, want %s", got, err, id)
 	}
-	archive, err := exec.Command("tar", "-C", dir, "-c", ".").Output()
+	archive, err := exec.Command("tar", "-C", dir, "-cf", "-", ".").Output()
 	if err != nil {
 		t.Fatal(err)
 	}

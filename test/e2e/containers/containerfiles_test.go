@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -57,7 +58,7 @@ func copyInEachState(t *testing.T, d *harness.Daemon, dir string) {
 		t.Errorf("the container sees %q", got)
 	}
 	// A mount point is not replaced, which would unmount it in the container.
-	d.Refused("device or resource busy", "cp", filepath.Join(dir, "file"), "states:/etc/hosts")
+	d.Refused(syscall.EBUSY.Error(), "cp", filepath.Join(dir, "file"), "states:/etc/hosts")
 	if got := d.Docker("exec", "states", "cat", "/etc/hosts"); !strings.Contains(got, "localhost") {
 		t.Errorf("/etc/hosts has %q", got)
 	}

@@ -5,6 +5,7 @@ package containers
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -20,7 +21,7 @@ func TestSatlBuild(t *testing.T) {
 	if out := page.Run("Example", "debian:13", "app:1"); !strings.Contains(out, "\nHello from satld\n") {
 		t.Errorf("the first example prints %s", out)
 	}
-	if out := page.Run("Secrets and keys"); !strings.Contains(out, "\n5\n") {
+	if out := page.Run("Secrets and keys"); !regexp.MustCompile(`\n *5\n`).MatchString(out) { // FreeBSD's wc pads
 		t.Errorf("the example with a secret prints %s", out)
 	}
 	dir := t.TempDir()
@@ -46,12 +47,16 @@ func TestSatlBuild(t *testing.T) {
 		t.Error(err)
 	}
 
-	for _, test := range []struct{ text, line, failing, why string }{
+	type failure struct{ text, line, failing, why string }
+	failures := []failure{
 		{"FROM app:1\nRUN exit 3\n", "Satlfile:2", ">>> RUN exit 3", "exit code: 3"},
-		{"FROM app:1\nCOPY Satlfile /\nPKG nginx\n", "Satlfile:3", ">>> PKG nginx", "only possible on a FreeBSD node"},
 		{"FROM app:1\n\nPKG nginx --config=x\n", "Satlfile:3", ">>> PKG nginx --config=x", `invalid package name "--config=x"`},
 		{"FROM app:1\nPKG nginx\nNOSUCH thing\n", "Satlfile:3", ">>> NOSUCH thing", "unknown instruction: NOSUCH"},
-	} {
+	}
+	if harness.OnLinux(t, "FreeBSD does not refuse PKG") {
+		failures = append(failures, failure{"FROM app:1\nCOPY Satlfile /\nPKG nginx\n", "Satlfile:3", ">>> PKG nginx", "only possible on a FreeBSD node"})
+	}
+	for _, test := range failures {
 		harness.WriteFile(t, satlfile, test.text)
 		out, code := d.Satl("build", dir)
 		for _, want := range []string{test.line, test.failing, test.why} {

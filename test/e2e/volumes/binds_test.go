@@ -45,6 +45,14 @@ func awaitTaskOn(d *harness.Daemon, service, node string) {
 	harness.Eventually(d.T, time.Minute, service+" runs on "+node, func() bool { return d.Placement(service)[node] == 1 })
 }
 
+// unmountDisk unmounts a file system. FreeBSD refuses that, even with -f, until no container has a mount of it.
+func unmountDisk(t *testing.T, dir string) {
+	t.Helper()
+	harness.Eventually(t, 30*time.Second, dir+" can be unmounted", func() bool {
+		return exec.Command("umount", harness.BySystem("-l", "-f"), dir).Run() == nil
+	})
+}
+
 func TestTaskStaysWithItsDirectory(t *testing.T) {
 	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
@@ -127,7 +135,7 @@ func TestTaskWaitsForItsDisk(t *testing.T) {
 	d.Docker("service", "scale", "-d", "db=0")
 	harness.Eventually(t, time.Minute, "db has no task", func() bool { return len(d.Tasks("db")) == 0 })
 
-	run("umount", harness.BySystem("-l", "-f"), dir)
+	unmountDisk(t, dir)
 	d.Docker("service", "scale", "-d", "db=1")
 	awaitTaskError(d, "db", "is missing on node")
 	d.ExpectSatl(1, "is not mounted", "status db")
@@ -136,7 +144,8 @@ func TestTaskWaitsForItsDisk(t *testing.T) {
 	}
 
 	run("mount", "-t", "tmpfs", "disk", dir)
-	defer run("umount", harness.BySystem("-l", "-f"), dir)
+	defer unmountDisk(t, dir)
+	defer d.Docker("service", "rm", "db")
 	awaitRow()
 }
 

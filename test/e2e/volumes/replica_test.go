@@ -35,7 +35,9 @@ func TestReplicaKeepsItsData(t *testing.T) {
 	if found := home.Docker("inspect", "-f", "{{.Id}}", host); found != container {
 		t.Errorf("the host name leads to container %s, want %s", found, container)
 	}
-	s.exec("web", "timeout 60 sh -c 'until ping -c1 -W1 "+host+"; do sleep 0.1; done'")
+	if harness.HasTunnels(t) {
+		s.exec("web", "timeout 60 sh -c 'until ping -c1 -W 1 "+host+"; do sleep 0.1; done'")
+	}
 
 	s.write(fmt.Sprintf(keeper, 2))
 	s.run("up", "updates interrupt it, because it has written to the unnamed volume at /data")

@@ -11,7 +11,9 @@ import (
 	"satld/test/e2e/internal/harness"
 )
 
-// shop is a Compose project on two nodes with the preset. The worker has a disk of its own at the project's directory.
+const needsOwnDisk = "a node with its own disk needs a mount namespace"
+
+// shop is a Compose project on two nodes with the preset. On Linux, the worker has a disk of its own at the project's directory.
 type shop struct {
 	*harness.Daemon
 	site    *harness.Site
@@ -22,7 +24,11 @@ type shop struct {
 func newShop(t *testing.T) *shop {
 	harness.Parallel(t)
 	dir, site := t.TempDir(), harness.NewSite(t, 1)
-	site.AddNodeWithDisk(dir)
+	if harness.OnLinux(t, needsOwnDisk) {
+		site.AddNodeWithDisk(dir)
+	} else {
+		site.AddNode()
+	}
 	site.Join(1, "worker")
 	s := &shop{Daemon: site.Nodes[0], site: site, dir: dir + "/shop"}
 	s.ExpectSatl(0, "", "swarm update --preset production")

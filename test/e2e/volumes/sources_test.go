@@ -14,6 +14,7 @@ import (
 )
 
 func TestTaskStaysWithItsFile(t *testing.T) {
+	harness.LinuxOnly(t, needsOwnDisk)
 	s := newShop(t)
 	const project = `services:
   db: {<<: *app, volumes: ["./app.db:/app.db"], environment: {VERSION: "%d"}}
@@ -45,6 +46,7 @@ func TestTaskStaysWithItsFile(t *testing.T) {
 }
 
 func TestDeletedCheckoutDeploysAgain(t *testing.T) {
+	harness.LinuxOnly(t, needsOwnDisk)
 	s := newShop(t)
 	const project = `services: {web: {<<: *app, volumes: ["./logs:/logs"], environment: {VERSION: "%d"}}}`
 	s.write(fmt.Sprintf(project, 1))
@@ -65,7 +67,7 @@ func TestUnmountedDiskWaitsAfterDown(t *testing.T) {
 			disk := s.dir + "/disk"
 			must(t, os.Mkdir(disk, 0o755))
 			must(t, exec.Command("mount", "-t", "tmpfs", "disk", disk).Run())
-			unmount := sync.OnceFunc(func() { must(t, exec.Command("umount", harness.BySystem("-l", "-f"), disk).Run()) })
+			unmount := sync.OnceFunc(func() { unmountDisk(t, disk) })
 			defer unmount()
 			s.run("up", "")
 			s.exec("db", writeRows)

@@ -42,7 +42,7 @@ func TestVolumes(t *testing.T) {
 	d.Docker("service", "create", "-q", "--name", "db", "--restart-delay", "0s", "--stop-signal", "KILL", "--mount", "type=volume,source=db-{{.Task.Slot}},target=/data", "app:1", "sh", "-c", write)
 	d.Kill()
 	d.Start()
-	if out := d.Docker("run", "--rm", "--volumes-from", "one:ro", "app:1", "sh", "-c", "wc -l </data/log; touch /data/x 2>&1; ls -d /anonymous"); !strings.HasPrefix(out, "1\n") || !strings.Contains(out, "Read-only") {
+	if out := d.Docker("run", "--rm", "--volumes-from", "one:ro", "app:1", "sh", "-c", "echo $(wc -l </data/log); touch /data/x 2>&1; ls -d /anonymous"); !strings.HasPrefix(out, "1\n") || !strings.Contains(out, "Read-only") {
 		t.Errorf("volumes of another container: %s", out)
 	}
 	for _, name := range []string{"memory", "db-1"} {
@@ -97,7 +97,7 @@ func TestVolumesNotMounted(t *testing.T) {
 	d := harness.Loaded(t)
 	d.Docker("service", "create", "-q", "--name", "db", "--restart-delay", "1s", "--mount", "type=volume,source=data,target=/data",
 		"app:1", "sh", "-c", "echo $HOSTNAME >>/data/log; exec sleep 1000")
-	volumes, disk := filepath.Join(d.State, "volumes"), filepath.Join(d.Dir, "disk")
+	volumes, disk := filepath.Join(d.State, "volumes"), filepath.Join(d.State, "disk") // a rename cannot leave a dataset
 	lines := func() int {
 		data, _ := os.ReadFile(filepath.Join(volumes, "data", "_data", "log")) // no file has no lines
 		return strings.Count(string(data), "\n")

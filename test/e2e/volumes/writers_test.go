@@ -61,7 +61,12 @@ func TestSharerDoesNotWaitForAStop(t *testing.T) {
 	const project = `volumes: {uploads: }
 services:
   %s: {<<: *app, deploy: *quick, volumes: ["uploads:/uploads"]}
-  worker: {<<: *app, stop_signal: SIGTERM, stop_grace_period: 1h, volumes: ["uploads:/uploads"]}
+  worker:
+    <<: *app
+    command: [sh, -c, "trap '' TERM; exec sleep 1000"]
+    stop_signal: SIGTERM
+    stop_grace_period: 1h
+    volumes: ["uploads:/uploads"]
 `
 	s.write(fmt.Sprintf(project, "web"))
 	s.run("up", "")
