@@ -167,6 +167,9 @@ func asUser(t *testing.T, d *harness.Daemon) {
 	}
 }
 
+// noSuchFile begins the message for ENOENT: that of Go on Linux, and of libc in ocijail.
+var noSuchFile = harness.BySystem("no such file", "No such file")
+
 // noShell checks an image without a shell: a CMD probe works, and a CMD-SHELL
 // probe fails and names the missing shell.
 func noShell(t *testing.T, d *harness.Daemon) {
@@ -180,7 +183,7 @@ func noShell(t *testing.T, d *harness.Daemon) {
 	d.AwaitHealth(20*time.Second, "direct", "healthy")
 	c := d.AwaitProbes(30*time.Second, "shelled", 3)
 	for _, r := range c.State.Health.Log {
-		if r.ExitCode != -1 || !strings.Contains(r.Output, "/bin/sh") || !strings.Contains(r.Output, "no such file") {
+		if r.ExitCode != -1 || !strings.Contains(r.Output, "/bin/sh") || !strings.Contains(r.Output, noSuchFile) {
 			t.Errorf("CMD-SHELL without a shell: result is %d %q, want -1 and the missing /bin/sh", r.ExitCode, r.Output)
 		}
 	}

@@ -6,9 +6,11 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -89,9 +91,18 @@ func callShop(ctx context.Context, addr string) (string, error) {
 	return answer.GetHostname(), err
 }
 
+// grpcappDir returns a directory with grpcapp. On a host without Go, it must be among the prebuilt programs.
+func grpcappDir() (string, error) {
+	if _, err := exec.LookPath("go"); err == nil {
+		return testutil.Build("satld/test/e2e/grpcapp")
+	}
+	_, err := os.Stat(filepath.Join(harness.Bin, "grpcapp"))
+	return harness.Bin, err
+}
+
 // grpcProbe checks under load that a task which says NOT_SERVING leaves traffic, and that no call fails then or in a rollout.
 func grpcProbe(t *testing.T, d *harness.Daemon) {
-	dir, err := testutil.Build("satld/test/e2e/grpcapp")
+	dir, err := grpcappDir()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +145,7 @@ func grpcProbe(t *testing.T, d *harness.Daemon) {
 	}
 	awaitHosts(2, "")
 	sick := d.AwaitHealth(20*time.Second, "shop.1", "healthy")
-	d.Docker("exec", sick.ID, "kill", "-USR1", "1")
+	harness.Signal(t, sick.State.Pid, syscall.SIGUSR1)
 	awaitHosts(1, sick.Config.Hostname)
 	awaitSatl(d, `gRPC service "shop" is NOT_SERVING`, "status", "shop")
 	d.Docker("service", "update", "-d", "-q", "--env-add", "VERSION=2", "shop")

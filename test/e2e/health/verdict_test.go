@@ -169,7 +169,7 @@ func failedOutcomes(t *testing.T, d *harness.Daemon) {
 		err  []string
 	}{
 		{"timeout", harness.Shell("echo slow; sleep 4", harness.Timing(time.Second, time.Second, 3)), []string{"unhealthy", "3/3", "last exit code -1", "Health check exceeded timeout (1s)", "slow"}},
-		{"missing", harness.Probe([]string{"CMD", "/nosuch"}, once), []string{"1/1", "last exit code -1", "/nosuch", "no such file"}},
+		{"missing", harness.Probe([]string{"CMD", "/nosuch"}, once), []string{"1/1", "last exit code -1", "/nosuch", noSuchFile}},
 		{"directory", harness.Probe([]string{"CMD", "/tmp"}, once), []string{"1/1", "last exit code -1", "/tmp"}},
 		{"code", harness.Shell("echo no; exit 7", once), []string{"1/1", "last exit code 7", "no"}},
 		{"killed", harness.Shell("kill -9 $$", once), []string{"1/1", "last exit code 137"}},

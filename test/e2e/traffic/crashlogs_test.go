@@ -14,9 +14,13 @@ import (
 // deleted as soon as they are replaced. It follows the logs at the manager from.
 func checkCrashLoop(s *harness.Site, from *harness.Daemon) {
 	const each = 2 // tasks of a node
+	limit, crash, want := "0", "exit 1", "create start die destroy "
+	if harness.OnLinux(s.T, "a node that is a jail may not set limits") {
+		limit, crash, want = "32M", "exec tail /dev/zero", "create start oom die destroy "
+	}
 	from.Docker("swarm", "update", "--task-history-limit", "1")
-	from.Docker("service", "create", "-d", "--no-resolve-image", "--name", "loop", "--mode", "global", "--restart-delay", "0s", "--limit-memory", "32M",
-		"--env", "N={{.Node.ID}}", "--env", "T={{.Task.ID}}", "app:1", "sh", "-c", "echo $T 1; echo $T 2; printf \"$T 3 $N\"; exec tail /dev/zero")
+	from.Docker("service", "create", "-d", "--no-resolve-image", "--name", "loop", "--mode", "global", "--restart-delay", "0s", "--limit-memory", limit,
+		"--env", "N={{.Node.ID}}", "--env", "T={{.Task.ID}}", "app:1", "sh", "-c", "echo $T 1; echo $T 2; printf \"$T 3 $N\"; "+crash)
 	logs, stop := from.Background("docker", "service", "logs", "--follow", "--tail", "1", "loop")
 	for _, d := range s.Nodes {
 		node := d.Docker("info", "--format", "{{.Swarm.NodeID}}")
@@ -37,7 +41,7 @@ func checkCrashLoop(s *harness.Site, from *harness.Daemon) {
 			return len(ended) >= each
 		})
 		for id, actions := range ended {
-			if actions != "create start oom die destroy " {
+			if actions != want {
 				s.T.Errorf("events of task %s: %s", id, actions)
 			}
 			lines := regexp.MustCompile(`(?m)^loop\.\S+ +\| ` + id + ` (\d)( \w+)?$`)

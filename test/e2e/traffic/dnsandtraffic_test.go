@@ -52,7 +52,7 @@ func TestFastFirstPass(t *testing.T) {
 					}
 				}
 				var now harness.Task
-				for deadline := time.Now().Add(30 * time.Second); ; {
+				for deadline := time.Now().Add(testutil.Stretched(30 * time.Second)); ; {
 					if list := d.Running(name(i)); len(list) == 1 && list[0].ID != last {
 						now = list[0]
 						break

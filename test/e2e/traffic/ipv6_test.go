@@ -41,6 +41,9 @@ func TestPublishedOnIPv6(t *testing.T) {
 		}
 		for _, host := range []string{"127.0.0.1", "::1", harness.Uplink6} {
 			harness.Eventually(t, 10*time.Second, name+" answers on "+host, func() bool { return answersAt(host, port) })
+			if host == "127.0.0.1" && !harness.OnLinux(t, hostUDP) {
+				continue
+			}
 			conn, err := net.Dial("udp", net.JoinHostPort(host, strconv.Itoa(udp)))
 			if err != nil {
 				t.Fatal(err)
@@ -59,8 +62,10 @@ func TestPublishedOnIPv6(t *testing.T) {
 		}
 	}
 	// A container with an IPv6 address sees that of the client.
-	if client, err := harness.Fetch(fmt.Sprintf("http://[%s]:%d/client", harness.Uplink6, d.Port(3))); !strings.Contains(client, " "+harness.Uplink6+" ") {
-		t.Errorf("the container sees the client %q, %v", client, err)
+	if harness.OnLinux(t, "pf does not redirect the host's own connections, so the shim forwards them") {
+		if client, err := harness.Fetch(fmt.Sprintf("http://[%s]:%d/client", harness.Uplink6, d.Port(3))); !strings.Contains(client, " "+harness.Uplink6+" ") {
+			t.Errorf("the container sees the client %q, %v", client, err)
+		}
 	}
 
 	only, other := d.Port(6), d.Port(7)
@@ -132,7 +137,7 @@ func TestIPv6Networks(t *testing.T) {
 	d.Docker("run", "-d", "--name", "plain", "-p", fmt.Sprintf("%d:80", port), "app:1")
 	harness.Eventually(t, 10*time.Second, "the published port answers", func() bool { return answersAt("::1", port) })
 	reach := func(name, gateway string) error {
-		_, _, err := d.Try("exec", name, "timeout", "3", "/app", "-probe", fmt.Sprintf("http://[%s]:%d/health", gateway, port))
+		_, _, err := d.Try("exec", name, "timeout", stretchedSeconds(3*time.Second), "/app", "-probe", fmt.Sprintf("http://[%s]:%d/health", gateway, port))
 		return err
 	}
 	if err := reach("near", prefix+":1::1"); err != nil {
@@ -143,7 +148,7 @@ func TestIPv6Networks(t *testing.T) {
 		t.Errorf("a container in an internal network reaches the published port at %s", inside)
 	}
 	for _, name := range []string{"far", "shut"} {
-		if out, _, err := d.Try("exec", name, "timeout", "3", "/app", "-probe", "http://["+addr+"]/health"); err == nil {
+		if out, _, err := d.Try("exec", name, "timeout", stretchedSeconds(3*time.Second), "/app", "-probe", "http://["+addr+"]/health"); err == nil {
 			t.Errorf("%s reaches a container in another network: %s", name, out)
 		}
 	}

@@ -10,7 +10,16 @@ import (
 	"time"
 
 	"satld/test/e2e/internal/harness"
+	"satld/test/testutil"
 )
+
+// hostUDP is a reason for harness.OnLinux.
+const hostUDP = "with pf, the host cannot reach its own published UDP ports over IPv4"
+
+// stretchedSeconds returns an argument for timeout(1) that allows for a slow machine.
+func stretchedSeconds(d time.Duration) string {
+	return strconv.Itoa(int(testutil.Stretched(d).Seconds()))
+}
 
 // A container reaches and resolves only containers in its own networks. One
 // that is in two networks can use both.
@@ -29,7 +38,7 @@ func TestNetworksAreIsolated(t *testing.T) {
 	if out, stderr, err := d.Try("exec", "friend.1", "/app", "-probe", "http://server/health"); err != nil {
 		t.Errorf("friend cannot reach the server by name: %v %s%s", err, out, stderr)
 	}
-	if out, _, err := d.Try("exec", "outsider.1", "timeout", "3", "/app", "-probe", "http://"+addr+"/health"); err == nil {
+	if out, _, err := d.Try("exec", "outsider.1", "timeout", stretchedSeconds(3*time.Second), "/app", "-probe", "http://"+addr+"/health"); err == nil {
 		t.Errorf("a task in another network reaches the server: %s", out)
 	}
 	if out, _, _ := d.Try("exec", "outsider.1", "nslookup", "server"); strings.Contains(out, addr) {
@@ -43,15 +52,27 @@ func TestNetworksAreIsolated(t *testing.T) {
 	})
 }
 
+// newUDPDaemon starts a daemon, and returns a function that dials its UDP ports: from its host if possible, or else from another.
+func newUDPDaemon(t *testing.T) (d *harness.Daemon, dial func(port string) (net.Conn, error)) {
+	t.Helper()
+	if harness.OnLinux(t, hostUDP) {
+		return harness.Loaded(t), func(port string) (net.Conn, error) { return net.Dial("udp", "127.0.0.1:"+port) }
+	}
+	s := harness.NewSite(t, 1)
+	return s.Nodes[0], func(port string) (net.Conn, error) {
+		return harness.DialIn(t.Context(), s.ClientNS(), "udp", s.Addr(0)+":"+port)
+	}
+}
+
 // A UDP flow through a published port moves to a serving task as soon as its
 // own is withdrawn (case pool-1).
 func TestUDPFollowsThePool(t *testing.T) {
 	harness.Parallel(t)
-	d := harness.Loaded(t)
+	d, dial := newUDPDaemon(t)
 	port := d.Port(0)
 	d.Docker("service", "create", "-q", "--name", "echo", "--replicas", "2", "--restart-condition", "none", "-p", strconv.Itoa(port)+":53/udp",
 		"--health-cmd", "test ! -e /tmp/bad", "--health-interval", "1s", "--health-retries", "1", "--health-timeout", "10s", "app:1", "/app", "-udp", ":53")
-	conn, err := net.Dial("udp", "127.0.0.1:"+strconv.Itoa(port))
+	conn, err := dial(strconv.Itoa(port))
 	if err != nil {
 		t.Fatal(err)
 	}

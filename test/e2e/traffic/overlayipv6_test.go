@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/miekg/dns"
+
 	"satld/internal/host/platform"
 	"satld/test/e2e/internal/harness"
 )
@@ -90,8 +92,11 @@ func checkOverlayIPv6(s *harness.Site) {
 	}
 	for i, d := range s.Nodes {
 		next := addrs[(i+1)%3]
+		reverse, err := dns.ReverseAddr(next)
+		must(t, err)
+		ptrQuery := harness.BySystem([]string{next}, []string{"-type=ptr", reverse})
 		harness.Eventually(t, 30*time.Second, fmt.Sprintf("node %d has AAAA and PTR records of %s", i, next), func() bool {
-			return listed(i, next) && strings.Contains(lookup(i, next), "six_app.")
+			return listed(i, next) && strings.Contains(lookup(i, ptrQuery...), "six_app.")
 		})
 		d.Docker("exec", ids[i], "/app", "-probe", "http://["+next+"]/health")
 	}

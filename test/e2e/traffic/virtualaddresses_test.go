@@ -5,6 +5,7 @@ package traffic
 import (
 	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -37,7 +38,7 @@ func TestLearnedAddressesLeadToTheService(t *testing.T) {
 	vip, _, _ := strings.Cut(vips[0].Addr, "/")
 	for _, d := range s.Nodes {
 		d.Docker("run", "-d", "--name", "client", "--network", "back", "app:1", "sh", "-c",
-			fmt.Sprintf("until timeout 1 wget -qO- %[2]s; do :; done; while :; do for a in %[1]s %[2]s; do wget -qO- $a || echo FAILED $a; done; usleep 20000; done", learned, vip))
+			fmt.Sprintf("until timeout %[3]s wget -qO- %[2]s; do :; done; while :; do for a in %[1]s %[2]s; do wget -qO- $a || echo FAILED $a; done; usleep 20000; done", learned, vip, stretchedSeconds(time.Second)))
 	}
 	answers := func(d *harness.Daemon) {
 		t.Helper()
@@ -94,7 +95,7 @@ func TestSubnetOfRemovedNetwork(t *testing.T) {
 	d := harness.NewSite(t, 1).Nodes[0]
 	for range 2 {
 		d.Docker("network", "create", "-d", "overlay", "--subnet", "172.29.7.0/24", "front")
-		d.Docker("service", "create", "-d", "--name", "web", "--network", "front", "--stop-grace-period", "1s", "app:1", "sleep", "1000")
+		d.Docker("service", "create", "-d", "--name", "web", "--network", "front", "--stop-grace-period", "1s", "app:1", "sh", "-c", `trap "" TERM; exec sleep 1000`)
 		harness.Eventually(t, time.Minute, "the task runs", func() bool {
 			return strings.Contains(d.Docker("service", "ps", "--format", "{{.CurrentState}}", "web"), "Running")
 		})
@@ -122,7 +123,7 @@ func TestPlainContainerKeepsItsAddress(t *testing.T) {
 		"recreate": func() { d.Docker("rm", "-f", "web"); run() },
 		"crash": func() {
 			before := harness.Path(d.Inspect("", "web"), "State", "Pid")
-			_, _, _ = d.Try("exec", "web", "kill", "1") // may end with the container
+			harness.Signal(t, d.PidOf("web"), syscall.SIGTERM)
 			harness.Eventually(t, 30*time.Second, "it runs again", func() bool {
 				state := harness.Path(d.Inspect("", "web"), "State")
 				return harness.Path(state, "Status") == "running" && harness.Path(state, "Pid") != before
