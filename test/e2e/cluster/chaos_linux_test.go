@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: its faults drop packets with nft(8).
+
 package cluster
 
 import (

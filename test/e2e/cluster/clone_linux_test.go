@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: changes the addresses of clones and originals with ip(8).
+
 package cluster
 
 import (

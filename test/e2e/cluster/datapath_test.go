@@ -15,6 +15,7 @@ import (
 
 // The firewall of one of three nodes drops the packets of overlay networks, while its control port works.
 func TestBrokenDataPath(t *testing.T) {
+	harness.LinuxOnly(t, needsDropRules)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 0)
 	a, _, c := s.AddNode("--node-name", "a"), s.AddNode("--node-name", "b"), s.AddNode("--node-name", "c")
@@ -81,6 +82,7 @@ func TestBrokenDataPath(t *testing.T) {
 
 // A node checks the path to one of an earlier release, which knows nothing of that.
 func testDataPathWithRelease(t *testing.T, release string) {
+	harness.LinuxOnly(t, needsDropRules)
 	s := harness.NewSite(t, 1)
 	s.Programs = release
 	manager := s.Nodes[0]

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: mounts small disks with Linux's mount(2), and its registry listens in a network namespace.
+
 package cluster
 
 import (

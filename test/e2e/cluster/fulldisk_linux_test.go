@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: mounts small disks with Linux's mount(2) and loop devices.
+
 package cluster
 
 import (

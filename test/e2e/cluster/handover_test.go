@@ -16,6 +16,7 @@ import (
 // The nodes do not take an address over at the same instant. Until the client's node has, its
 // connections reach the task, even if br_netfilter shows them to the rules of the task's node.
 func TestHandOverBeforeTheClientsNode(t *testing.T) {
+	harness.LinuxOnly(t, "needs br_netfilter, and sets a neighbour entry with ip(8)")
 	harness.Parallel(t)
 	const filterBridges = "/proc/sys/net/bridge/bridge-nf-call-iptables"
 	if _, err := os.Stat(filterBridges); errors.Is(err, os.ErrNotExist) {

@@ -21,6 +21,7 @@ import (
 // While the only manager is frozen, unhealthy tasks are not stopped, and a worker that restarts
 // keeps its routes to the tasks of another.
 func TestWithoutLeader(t *testing.T) {
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 3, "--node-health-interval", "500ms")
 	manager, a, b := s.Nodes[0], s.Nodes[1], s.Nodes[2]
@@ -83,6 +84,7 @@ func TestWithoutLeader(t *testing.T) {
 // The node of the only task loses the manager, but not the other worker. The task is replaced, and
 // stopped when its node is back. No request through a worker fails.
 func TestWorkerLosesManager(t *testing.T) {
+	harness.LinuxOnly(t, needsDropRules)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 3)
 	manager, away := s.Nodes[0], s.Nodes[1]
@@ -114,6 +116,7 @@ func TestWorkerLosesManager(t *testing.T) {
 // One of two managers is away. The other restarts its crashed task, with its secret and its address, and its
 // status says what it knows. The restart counts when there is a leader again.
 func TestRestartWithoutLeader(t *testing.T) {
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 3)
 	a, away := s.Nodes[0], s.Nodes[1]

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: limits the daemon's memory with a cgroup.
+
 package cluster
 
 import (

@@ -15,6 +15,7 @@ import (
 // A machine that loses its link leaves the pools of the other nodes without their polls, but
 // keeps the traffic that no other task can take. Lost packets and a stalled daemon remove no node.
 func TestLostLink(t *testing.T) {
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 4, "--node-health-interval", "1h") // two nodes watch the lost one, and alert the third
 	a, c := s.Nodes[0], s.Nodes[3]
@@ -47,8 +48,11 @@ func TestLostLink(t *testing.T) {
 	harness.Eventually(t, 30*time.Second, "the single task serves", serves("single", "1 of 1"))
 	before := c.OnlyContainer("web")
 
-	for i := range s.Nodes {
-		setDropRules(s, i, "numgen random mod 100 < 2 drop")
+	lossy := harness.OnLinux(t, needsDropRules)
+	if lossy {
+		for i := range s.Nodes {
+			setDropRules(s, i, "numgen random mod 100 < 2 drop")
+		}
 	}
 	s.CountAnswers(s.Addr(0)+":8080", 100)
 	if err := c.Cmd.Process.Signal(syscall.SIGSTOP); err != nil {
@@ -61,7 +65,9 @@ func TestLostLink(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, d := range s.Nodes {
-		setDropRules(s, i)
+		if lossy {
+			setDropRules(s, i)
+		}
 		if log, err := os.ReadFile(d.Log.Name()); err != nil || strings.Contains(string(log), "machine does not answer") {
 			t.Fatalf("node %d suspected a healthy machine (%v):\n%s", i, err, log)
 		}
@@ -96,6 +102,7 @@ func TestLostLink(t *testing.T) {
 
 // A worker that reaches no manager follows updates through the other worker, also once it counts as Down.
 func TestUpdateWithoutLinkToManager(t *testing.T) {
+	harness.LinuxOnly(t, needsDropRules)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 3)
 	manager := s.Nodes[0]

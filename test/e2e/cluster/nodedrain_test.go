@@ -13,6 +13,7 @@ import (
 // The node that has both replicas of a slowly starting service is drained under load, and no
 // request fails (docs/guides/operations.md).
 func TestNodeDrain(t *testing.T) {
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	s.Join(1, "worker")

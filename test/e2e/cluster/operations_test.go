@@ -94,6 +94,9 @@ func TestMinority(t *testing.T) {
 		return err == nil
 	})
 
+	if !harness.OnLinux(t, "changes an address with ip(8)") {
+		return
+	}
 	c.Term()
 	s.In(s.NodeNS(2), "addr", "del", s.Addr(2)+"/24", "dev", "eth0")
 	s.In(s.NodeNS(2), "addr", "add", "10.77.0.33/24", "dev", "eth0")
@@ -161,6 +164,7 @@ func TestLostQuorum(t *testing.T) {
 // with the same services, tokens and node ID. An incomplete or damaged backup
 // is refused.
 func TestBackupRestore(t *testing.T) {
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 3)
 	a, b, c := s.Nodes[0], s.Nodes[1], s.Nodes[2]
@@ -204,7 +208,7 @@ func TestBackupRestore(t *testing.T) {
 		t.Errorf("restore over an existing cluster: want a refusal: %s", out)
 	}
 	for _, name := range []string{"raft", "certificates", "cluster.json"} {
-		if err := os.Rename(filepath.Join(c.State, name), filepath.Join(c.Dir, name)); err != nil && !os.IsNotExist(err) {
+		if err := os.RemoveAll(filepath.Join(c.State, name)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -14,6 +14,9 @@ import (
 	"satld/test/e2e/internal/harness"
 )
 
+// needsDropRules is why the tests that call setDropRules run only on Linux.
+const needsDropRules = "drops packets with nft(8)"
+
 // setDropRules makes a node drop incoming packets that match the nft rules.
 // Without rules it drops none.
 func setDropRules(s *harness.Site, i int, rules ...string) {
@@ -49,6 +52,7 @@ func dropPacketsFrom(s *harness.Site, i int, to ...int) {
 // when the leader cannot hear one manager, and when a fifth of all packets is
 // lost.
 func TestPartition(t *testing.T) {
+	harness.LinuxOnly(t, needsDropRules)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 5)
 	for i := 1; i < 5; i++ {

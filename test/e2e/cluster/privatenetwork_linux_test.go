@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: builds a second network with ip(8).
+
 package cluster
 
 import (

@@ -19,6 +19,7 @@ func TestRebalance(t *testing.T) {
 	if !*runRebalance {
 		t.Skip("SKIPPED: runs in `make soak`; package orchestrator simulates it")
 	}
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 2)
 	s.Join(1, "worker")

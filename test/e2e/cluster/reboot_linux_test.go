@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: runs load balancers in network namespaces with nsenter(1).
+
 package cluster
 
 import (

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: its registry needs Site.Serve, which listens in a network namespace.
+
 package cluster
 
 import (

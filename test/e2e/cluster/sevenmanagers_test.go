@@ -19,6 +19,7 @@ func TestSevenManagers(t *testing.T) {
 	if !*runSevenManagers {
 		t.Skip("SKIPPED: runs in `make soak`; TestPartition covers five managers")
 	}
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 7)
 	for i := 1; i < 7; i++ {

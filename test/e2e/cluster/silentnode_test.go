@@ -17,6 +17,7 @@ import (
 // keep running and are still probed. When the node is back, its surplus task is
 // stopped.
 func TestSilentNode(t *testing.T) {
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 3, "--node-health-interval", "500ms", "--node-health-timeout", "500ms")
 	a, c := s.Nodes[0], s.Nodes[2]
@@ -72,6 +73,7 @@ func TestSilentNode(t *testing.T) {
 // With node_health.enabled = false, unhealthy tasks on other nodes get traffic too, and
 // satl health and info say so. Withdrawal by an operator still works.
 func TestGatingOff(t *testing.T) {
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 2, "--node-health-enabled=false")
 	a, b := s.Nodes[0], s.Nodes[1]

@@ -70,6 +70,7 @@ func soakService(s *harness.Site) {
 // polls have failed, and no container is disturbed. The published port of a killed daemon keeps working too, because
 // the kernel keeps its rules.
 func TestSoak(t *testing.T) {
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 3)
 	soakService(s)
@@ -133,6 +134,7 @@ func lose(s *harness.Site, i int) {
 // it. If they are too busy for that, two missed polls end it: after 12 seconds at
 // most (docs/reference/cluster.md). The lost tasks are replaced, and the machine can rejoin.
 func TestLostNode(t *testing.T) {
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	const interval, timeout = 5 * time.Second, 2 * time.Second
 	s := harness.NewSite(t, 3)

@@ -14,6 +14,7 @@ import (
 // An update waits for a node that is slow to change its pools: that node still sends its
 // connections to the old task, and does not know the new one.
 func TestUpdateWaitsForStalledNode(t *testing.T) {
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	s := harness.NewSite(t, 2, "--node-health-interval", "1h")
 	a, slow := s.Nodes[0], s.Nodes[1]

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: limits memory with cgroups, and mounts another boot ID in /proc.
+
 package cluster
 
 import (

@@ -19,6 +19,7 @@ import (
 
 	"satld/api/satl"
 	"satld/test/e2e/internal/harness"
+	"satld/test/testutil"
 )
 
 // The health of an application (docs/reference/health/applications.md), which is a stack or a compose
@@ -98,7 +99,7 @@ func answer(d *harness.Apps, name string) satl.App {
 func awaitVerdict(d *harness.Apps, name string, healthy bool, rule string) satl.App {
 	d.T.Helper()
 	var a satl.App
-	deadline := time.Now().Add(40 * time.Second)
+	deadline := time.Now().Add(testutil.Stretched(40 * time.Second))
 	for {
 		if a = answer(d, name); a.Healthy == healthy && a.Rule == rule {
 			return a
@@ -204,7 +205,7 @@ services:
 	replaced := func() bool {
 		return slices.ContainsFunc(d.Running("pair_web"), func(x harness.Task) bool { return x.Status.ContainerStatus.ContainerID != first })
 	}
-	for deadline := time.Now().Add(60 * time.Second); ; time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(testutil.Stretched(60 * time.Second)); ; time.Sleep(100 * time.Millisecond) {
 		a, there := answer(d, "pair"), replaced()
 		if a.Healthy && !there {
 			t.Fatalf("the application is healthy before the new task runs: %+v", a)

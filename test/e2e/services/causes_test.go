@@ -15,14 +15,15 @@ import (
 )
 
 // The output of these services does not tell why they fail, or they look healthy. A busy node may give up
-// examining a crash, so they are restarted.
+// examining a crash, so they are restarted. full writes single pages, because FreeBSD's tmpfs undoes all of a
+// write that does not fit.
 const subtleStack = `
 x-app: &app {image: "app:1", stop_grace_period: 1s, deploy: {restart_policy: {delay: 20s}}}
 services:
   crlf: {<<: *app, entrypoint: [/start], configs: [{source: crlf, target: /start, mode: 0555}]}
   foreign: {<<: *app, entrypoint: [/mnt/foreign], volumes: ["./files:/mnt:ro"]}
   probe: {<<: *app, volumes: ["./files:/mnt:ro"], healthcheck: {test: [CMD, /mnt/check], interval: 300ms, start_period: 1h, start_interval: 300ms}}
-  full: {<<: *app, command: [sh, -c, "cat /dev/zero >/data/file 2>/dev/null"], volumes: ["small:/data"]}
+  full: {<<: *app, command: [sh, -c, "dd if=/dev/zero of=/data/file bs=4k 2>/dev/null"], volumes: ["small:/data"]}
   worker: {<<: *app, command: [sh, -c, "tail /dev/zero; sleep 1000"], deploy: {resources: {limits: {memory: 32M}}}}
 configs:
   crlf: {file: ./files/crlf}

@@ -116,7 +116,7 @@ func TestServiceRun(t *testing.T) {
 
 	step("settings", func(t *testing.T) {
 		expect(7, "a {{.X}} web /var sesamefastrows", "--rm", "-it", "-e", "B={{.X}}", "-u", "web", "-w", "/var", "--entrypoint", "sh -c", "shop_db", "--",
-			"echo $A $B $(whoami) $PWD $(cat /run/secrets/password /settings /data/table); exit 7")
+			"echo $A $B $(id -un) $PWD $(cat /run/secrets/password /settings /data/table); exit 7")
 		file := filepath.Join(t.TempDir(), "compose.yaml")
 		harness.WriteFile(t, file, "name: shop\nservices: {db: {image: 'app:1', volumes: ['data:/data']}}\nvolumes: {data: {external: true}}\n")
 		manager.ExpectSatl(0, "rows", "compose -f "+file+" run --rm --no-deps -T db cat /data/table")
@@ -125,7 +125,7 @@ func TestServiceRun(t *testing.T) {
 	step("errors", func(*testing.T) {
 		expect(127, "missing", "shop_db", "missing")
 		expect(127, "missing", "--no-init", "shop_db", "missing")
-		expect(126, "permission denied", "shop_db", "/etc/passwd")
+		expect(126, harness.BySystem("permission denied", "Permission denied"), "shop_db", "/etc/passwd")
 		expect(125, "stranger", "-u", "stranger", "shop_db", "true")
 		expect(125, "not found", "other", "true")
 		expect(125, "has its data on node", "--node", own, "shop_db", "true")

@@ -39,7 +39,7 @@ func TestOldTaskStaysIfSuccessorCannotStart(t *testing.T) {
 	write("devices: [/dev/absent]")
 	d.ExpectSatl(0, "does not have the device /dev/absent", up+" --dry-run")
 	for _, c := range []struct{ keys, want string }{
-		{"devices: [/dev/absent]", "custom device"},
+		{"devices: [/dev/absent]", harness.BySystem("custom device", "the host has no /dev/absent")},
 		{"user: stranger", "unable to find user"},
 		{"entrypoint: [/absent]", "/absent is not in the image"},
 		{"sysctls: {net.core.absent: 1}", "net/core/absent"},

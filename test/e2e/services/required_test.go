@@ -17,6 +17,7 @@ import (
 // Ten replicas outlast outages of PostgreSQL, which runs on another node and shares no network with them. So
 // does a service that asks the database only in its readiness probe. See docs/reference/health/required-services.md.
 func TestDatabaseOutage(t *testing.T) {
+	harness.RequireTunnels(t)
 	harness.Parallel(t)
 	const replicas, interval = 10, time.Second
 	s := harness.NewSite(t, 3)
@@ -54,8 +55,10 @@ func TestDatabaseOutage(t *testing.T) {
 		webNode.Docker("kill", webNode.Docker("ps", "-q", "--filter", "name=web.1\\."))
 		awaitStatus("web", 1, "failed", excuse) // the slot's history keeps no more
 	}
-	create("db", dbNode, "--network", "host", "-e", "POSTGRES_PASSWORD=secret", "--health-cmd", "pg_isready -t 1 -h 127.0.0.1", "--health-action", "unroute",
-		"--health-interval", "2s", "--health-timeout", "10s", "--health-retries", "5", "postgres:17")
+	// A node that is a jail gives System V IPC only on request.
+	ipc := harness.BySystem(nil, []string{"--container-label", "satl.jail.sysvshm=new", "--container-label", "satl.jail.sysvsem=new"})
+	create("db", dbNode, append(ipc, "--network", "host", "-e", "POSTGRES_PASSWORD=secret", "--health-cmd", "pg_isready -t 1 -h 127.0.0.1", "--health-action", "unroute",
+		"--health-interval", "2s", "--health-timeout", "10s", "--health-retries", "5", "postgres:17")...)
 	serving := func() map[string]int {
 		answers := s.CountAnswers(s.Addr(2)+":8080", replicas)
 		maps.Copy(answers, s.CountAnswers(s.Addr(2)+":8081", 1))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"satld/test/e2e/internal/harness"
+	"satld/test/testutil"
 )
 
 // Failed deploys leave a record of what the rollout's health gate saw
@@ -44,7 +45,7 @@ func gateNoRoute(t *testing.T, d *harness.Daemon, port int) {
 	d.AwaitResponders("the task serves", port, old)
 	good := d.Service("shop").Version.Index
 	d.Docker("service", "update", "-d", "-q", "--no-resolve-image", "--image", "app:2", "--container-label-add", "satl.health.http=/status?code=404", "shop")
-	deadline := time.Now().Add(3 * time.Minute)
+	deadline := time.Now().Add(testutil.Stretched(3 * time.Minute))
 	for {
 		if seen := harness.Responders(port); len(seen) != 1 || !seen[old[:12]] {
 			t.Fatalf("during the update %v serve, want only the old task", seen)

@@ -45,7 +45,7 @@ func TestSecrets(t *testing.T) {
 		"stat -c '%a %u %g' /run/secrets/db":      "440 7 8",
 		"stat -c '%a %u %g' /etc/keys/db":         "444 0 0",
 		"stat -c '%a %u %g' /settings":            "444 0 0",
-		"echo x 2>/dev/null > /settings; echo $?": "1",
+		"echo x 2>/dev/null > /settings; echo $?": harness.BySystem("1", "2"),
 	} {
 		if got := inside(script); got != want {
 			t.Errorf("%s: %q, want %q", script, got, want)

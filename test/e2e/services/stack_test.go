@@ -80,6 +80,7 @@ func TestStack(t *testing.T) {
 		t.Errorf("stack ls still shows the stack: %s", left)
 	}
 	harness.Eventually(t, 30*time.Second, "all containers are removed", func() bool { return d.Docker("ps", "-aq") == "" })
-	harness.Eventually(t, 30*time.Second, "all mounts are removed", func() bool { return len(d.Mounts()) == len(mountsBefore) })
-	harness.Eventually(t, 30*time.Second, "all links are removed", func() bool { return links() == before })
+	limit := harness.BySystem(30*time.Second, 2*time.Minute) // a dying jail keeps its root and its interfaces
+	harness.Eventually(t, limit, "all mounts are removed", func() bool { return len(d.Mounts()) == len(mountsBefore) })
+	harness.Eventually(t, limit, "all links are removed", func() bool { return links() == before })
 }

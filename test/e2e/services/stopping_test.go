@@ -93,7 +93,7 @@ func TestDeliveryAfterExit(t *testing.T) {
 			found, err := filepath.Glob(harness.NetnsDir + "satl-*-" + id + "*")
 			return err == nil && len(found) > 0
 		}
-		if !hasNetwork() {
+		if harness.OnLinux(t, "looks for the task's network namespace") && !hasNetwork() {
 			t.Error("the task's network was removed before its data was delivered")
 		}
 		for what, c := range downloads {

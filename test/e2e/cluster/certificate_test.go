@@ -18,7 +18,6 @@ import (
 
 	"satld/internal/model/nodeid"
 	"satld/test/e2e/internal/harness"
-	"satld/test/nettest"
 )
 
 // A node's certificate expires while it is off. The commands of the message bring it back with its volume.
@@ -99,7 +98,7 @@ func rootOf(manager *harness.Daemon) tls.Certificate {
 	file := filepath.Join(t.TempDir(), "backup")
 	manager.ExpectSatl(0, "", "swarm backup "+file)
 	backup, err := os.ReadFile(file)
-	nettest.Must(t, err)
+	must(t, err)
 	cert := []byte(manager.Docker("swarm", "ca"))
 	for _, key := range regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*KEY-----.*?KEY-----`).FindAll(backup, -1) {
 		if root, err := tls.X509KeyPair(cert, key); err == nil {
@@ -116,11 +115,11 @@ func expireCertificate(d *harness.Daemon, root tls.Certificate) {
 	t.Helper()
 	file := filepath.Join(d.State, "certificates", "swarm-node.crt")
 	text, err := os.ReadFile(file)
-	nettest.Must(t, err)
+	must(t, err)
 	cert, err := nodeid.ParseCertificate(text)
-	nettest.Must(t, err)
+	must(t, err)
 	cert.NotAfter = time.Now().Add(-time.Minute)
 	signed, err := x509.CreateCertificate(rand.Reader, cert, root.Leaf, cert.PublicKey, root.PrivateKey)
-	nettest.Must(t, err)
-	nettest.Must(t, os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed}), 0o644))
+	must(t, err)
+	must(t, os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed}), 0o644))
 }
