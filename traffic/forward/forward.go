@@ -7,7 +7,7 @@
 //     the client's address (redirect.Port.ProxyProtocol).
 //   - Connections over IPv6 to containers that have only an IPv4 address, over TCP and UDP.
 //   - Those of the host to ::1, which no packet filter redirects.
-//   - With pf(4), TCP connections of the host to 127.0.0.1 and to its own addresses.
+//   - With pf(4), TCP connections of the host to 127.0.0.1 and to its own addresses, and UDP to ports that are published on a loopback address.
 //
 // Ports and endpoints are those of the last Apply. An endpoint that leaves a pool
 // gets no new connections and keeps the ones it has until its process ends (Cut). A
@@ -135,7 +135,7 @@ func (f *Forwarder) Apply(ctx context.Context, rules redirect.Rules) error {
 		if !k.IPv6() {
 			f.published = append(f.published, k)
 		}
-		if k.IPv6() && f.cfg.NoIPv6 || p.Proto != "tcp" && (p.Proto != "udp" || !k.IPv6()) {
+		if k.IPv6() && f.cfg.NoIPv6 || !forwardable(k) {
 			continue
 		}
 		own := f.pools[k]

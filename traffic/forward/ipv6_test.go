@@ -203,3 +203,22 @@ func query(t *testing.T, c net.Conn) string {
 	must(t, err)
 	return string(buffer[:n])
 }
+
+// pf redirects nothing on loopback. A port on every address must not take that of a server on the host.
+func TestUDPOnLoopback(t *testing.T) {
+	f, local, public := start(t, func(c *Config) { c.Addrs = nil }), testutil.FreePort(t), testutil.FreePort(t)
+	endpoints := []netip.AddrPort{echo(t, "a")}
+	must(t, f.Apply(t.Context(), pools(
+		redirect.Pool{Port: redirect.Port{Proto: "udp", HostIP: loopback, Published: local}, Endpoints: endpoints},
+		redirect.Pool{Port: redirect.Port{Proto: "udp", Published: public}, Endpoints: endpoints},
+	)))
+	client, err := net.Dial("udp", netip.AddrPortFrom(loopback, local).String())
+	must(t, err)
+	defer client.Close()
+	if got := query(t, client); got != "a?" {
+		t.Errorf("answered %q", got)
+	}
+	server, err := net.ListenPacket("udp", netip.AddrPortFrom(loopback, public).String())
+	must(t, err)
+	server.Close()
+}

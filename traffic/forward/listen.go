@@ -38,6 +38,12 @@ func (s socket) close() { unix.Close(s.fd) }
 
 func allPorts(uint16) bool { return true }
 
+// forwardable reports whether a pool can have sockets. UDP over IPv4 gets one only where nothing else would serve it, so
+// that a published port 53 leaves 127.0.0.1 to the host's own resolver.
+func forwardable(k redirect.Key) bool {
+	return k.Proto == "tcp" || k.Proto == "udp" && (k.IPv6() || k.HostIP.IsLoopback())
+}
+
 // places returns where to listen on some ports, and for which pool. On an address, a port that is published
 // there has precedence over one that is published on every address.
 func (f *Forwarder) places(ports func(uint16) bool) map[place]*pool {
@@ -129,17 +135,17 @@ func (f *Forwarder) fail(at place, err error) {
 
 // bind returns the descriptor of a new socket for a place.
 func bind(at place) (int, error) {
+	network := at.proto + "4"
+	if at.Addr().Is6() {
+		network = at.proto + "6" // without IPv4, even on [::]
+	}
 	if at.proto == "udp" {
-		c, err := net.ListenUDP("udp6", net.UDPAddrFromAddrPort(at.AddrPort))
+		c, err := net.ListenUDP(network, net.UDPAddrFromAddrPort(at.AddrPort))
 		if err != nil {
 			return 0, err
 		}
 		defer c.Close()
 		return descriptor(c)
-	}
-	network := "tcp4"
-	if at.Addr().Is6() {
-		network = "tcp6" // without IPv4, even on [::]
 	}
 	l, err := net.ListenTCP(network, net.TCPAddrFromAddrPort(at.AddrPort))
 	if err != nil {

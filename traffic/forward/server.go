@@ -82,7 +82,7 @@ func (s *server) listen(at place, fd int) (*listener, error) {
 		if err != nil {
 			return nil, err
 		}
-		r, err := newRelay(s, c, turns)
+		r, err := newRelay(s, c, at.Addr(), turns)
 		if err != nil {
 			return nil, err
 		}

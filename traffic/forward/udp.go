@@ -35,7 +35,7 @@ type relay struct {
 	datagrams atomic.Uint64
 }
 
-// peers are the ends of a session: the client, and the address of the host that it uses.
+// peers are the ends of a session: the client, and the address of the host that it uses over IPv6.
 type peers struct {
 	client netip.AddrPort
 	host   netip.Addr
@@ -54,8 +54,11 @@ func (r *relay) touch(s *session) {
 	_ = s.server.SetReadDeadline(time.Now().Add(idleUDP)) // fails only if it is closed
 }
 
-func newRelay(owner *server, conn net.PacketConn, turns *rotation) (*relay, error) {
+func newRelay(owner *server, conn net.PacketConn, bound netip.Addr, turns *rotation) (*relay, error) {
 	r := &relay{owner: owner, turns: turns, conn: ipv6.NewPacketConn(conn), sessions: make(map[peers]*session)}
+	if bound.Is4() { // never on every address
+		return r, nil
+	}
 	// Answers must come from the address that the client has used.
 	if err := r.conn.SetControlMessage(ipv6.FlagDst, true); err != nil {
 		return nil, errors.Join(err, conn.Close())
@@ -81,10 +84,13 @@ func (r *relay) run() {
 			return
 		}
 		client, ok := from.(*net.UDPAddr)
-		if err != nil || !ok || info == nil {
+		if err != nil || !ok {
 			continue // an error that an earlier answer has caused
 		}
-		host, _ := netip.AddrFromSlice(info.Dst)
+		var host netip.Addr
+		if info != nil {
+			host, _ = netip.AddrFromSlice(info.Dst)
+		}
 		if s := r.session(peers{client.AddrPort(), host}); s != nil {
 			r.touch(s)
 			_, _ = s.server.Write(buffer[:n]) // datagrams may get lost

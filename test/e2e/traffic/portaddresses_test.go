@@ -38,9 +38,7 @@ func TestPortsOnOneAddress(t *testing.T) {
 		s.AwaitOnly("tcp", "8001", "127.0.0.1")
 		s.AwaitOnly("tcp", "8002", "127.0.0.1", "::1")
 		s.AwaitOnly("tcp", "8003", s.Addr(1))
-		if harness.OnLinux(t, hostUDP) {
-			s.AwaitOnly("udp", "8004", "127.0.0.1")
-		}
+		s.AwaitOnly("udp", "8004", "127.0.0.1")
 		s.AwaitOnly("tcp", "30000", "127.0.0.1")
 	}
 
