@@ -162,8 +162,8 @@ func (f *containerFiles) open(ctx context.Context, c *Container, root string) (o
 		}
 	}
 	var dir *os.File
-	if rec.State.Live() && !f.jailFirst {
-		dir, err = files.OpenMountNamespace(pid, root)
+	if rec.State.Live() {
+		dir, err = openLiveRoot(ctx, rec, pid, f.jailFirst)
 	} else {
 		dir, err = os.Open(root)
 	}
@@ -174,6 +174,22 @@ func (f *containerFiles) open(ctx context.Context, c *Container, root string) (o
 		release()
 	}
 	return opened, release, err
+}
+
+// openLiveRoot opens the "/" of a running container, with its mounts.
+func openLiveRoot(ctx context.Context, rec Record, pid int, isJail bool) (*os.File, error) {
+	if !isJail {
+		return files.OpenMountNamespace(pid, rec.Root)
+	}
+	root, err := jailRoot(ctx, rec)
+	if err != nil {
+		return nil, err
+	}
+	return os.Open(root)
+}
+
+func jailRoot(ctx context.Context, rec Record) (string, error) {
+	return files.JailRoot(ctx, rec.RuntimeID(), rec.Root, rec.HostConfig.ReadonlyRootfs)
 }
 
 // fileMounts returns the mounts of a container. Those of a running one exist; for others, the

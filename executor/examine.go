@@ -15,7 +15,6 @@ import (
 	"strings"
 	"time"
 
-	"satld/executor/internal/files"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
 	"satld/internal/host/fstree"
@@ -135,8 +134,8 @@ type taskView struct {
 
 func (rep *reporter) openView(ctx context.Context, c *Container, rec Record, pid int) (v taskView, err error) {
 	var root *os.File
-	if pid != 0 && !rep.probes.jailFirst {
-		root, err = files.OpenMountNamespace(pid, rec.Root)
+	if pid != 0 {
+		root, err = openLiveRoot(ctx, rec, pid, rep.probes.jailFirst)
 	} else {
 		root, err = os.Open(rec.Root)
 	}

@@ -95,10 +95,15 @@ func (p *probes) target(c *Container, r Record, pid int) probe.Target {
 
 // hostRoot returns the path of a running container's "/" on this host.
 func (p *probes) hostRoot(r Record, pid int) string {
-	if p.jailFirst {
-		return r.Root // a jail's mounts are visible on the host
+	if !p.jailFirst {
+		return fmt.Sprintf("/proc/%d/root", pid) // includes the mounts of its namespace
 	}
-	return fmt.Sprintf("/proc/%d/root", pid) // includes the mounts of its namespace
+	root, err := jailRoot(context.Background(), r)
+	if err != nil {
+		p.log.with(r).Warn("file probes will not see the mounts of container", "err", err)
+		return r.Root
+	}
+	return root
 }
 
 // stop ends the probing of a container, and waits for a limited time for a running probe. It

@@ -257,7 +257,7 @@ func TestFileProbe(t *testing.T) {
 		}
 	}
 	d.Docker("service", "create", "-d", "-q", "--name", "job", "--health-interval", "300ms", "--health-timeout", "5s", "--health-retries", "1000", "--stop-grace-period", "1s",
-		"--container-label", "satl.health.file=/ctl/health", "--mount", "type=bind,source="+ctl+",target=/ctl", "app:1", "sleep", "1000")
+		"--container-label", "satl.health.file=/ctl/health", "--read-only", "--mount", "type=bind,source="+ctl+",target=/ctl", "app:1", "sleep", "1000")
 	awaitResult := func(what string, code int, says string) {
 		t.Helper()
 		start := time.Now()

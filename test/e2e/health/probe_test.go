@@ -447,6 +447,9 @@ func TestProbeDiesWithItsHelper(t *testing.T) {
 	}
 	harness.Eventually(t, 20*time.Second, "the next probe runs", sleeps)
 	d.Kill()
+	if !harness.OnLinux(t, "in a jail, the children of a probe outlive a killed daemon (see the known issues)") {
+		return
+	}
 	harness.Eventually(t, time.Second+harness.Slack(), "the killed daemon's probe has ended", func() bool { return len(alive()) == 0 })
 	if !harness.ProcessAlive(c.State.Pid) {
 		t.Error("the task ended with the daemon")
