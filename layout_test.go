@@ -55,7 +55,7 @@ var layers = [][]string{
 	{"traffic"},
 	{"pf", "traffic/nft", "traffic/forward"},
 	{"traffic/redirect"},
-	{"traffic/dns", "traffic/internal/fdmsg"},
+	{"traffic/dns"},
 	{"network/wireguard"},
 	{"network"},
 	{"jail"},

@@ -2,7 +2,7 @@
 
 // Command freebsd measures how light satld is on a FreeBSD host, beside plain ocijail. As root:
 //
-//	go build -o bin/ ./cmd/satld ./test/e2e/testapp && go run ./bench/freebsd
+//	go build -o bin/ ./cmd/satld ./cmd/satl-init ./test/e2e/testapp && go run ./bench/freebsd
 //
 // It runs a satld of its own, and needs pf with satld's anchors. It counts all processes that start on
 // the host, which should therefore be quiet. It does not fail if a target is missed.
@@ -24,7 +24,7 @@ import (
 )
 
 func main() {
-	programs := flag.String("programs", "bin", "directory with satld and testapp")
+	programs := flag.String("programs", "bin", "directory with satld, satl-init and testapp")
 	services := flag.Int("services", 50, "number of services to compare with one; 0 measures only containers")
 	flag.Parse()
 	if err := run(*programs, *services); err != nil {

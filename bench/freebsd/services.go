@@ -113,7 +113,7 @@ func (d *daemon) measureScaling(ctx context.Context) error {
 		counts[replicas] = append(counts[replicas], n)
 	}
 	printRow("processes for a task's start, with overlay and ingress", fmt.Sprint(slices.Min(counts[2]), " of ", counts[2]), "12")
-	printRow("processes for its stop", fmt.Sprint(slices.Min(counts[1]), " of ", counts[1]), "10")
+	printRow("processes for its stop", fmt.Sprint(slices.Min(counts[1]), " of ", counts[1]), "6")
 	return nil
 }
 

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-//go:build !linux
+//go:build !linux && !freebsd
 
-// Command satl-init is satld's helper inside a Linux container.
+// Command satl-init is satld's helper inside a container.
 package main
 
 import "os"
 
 func main() {
-	os.Stderr.WriteString("satl-init: only Linux needs this command\n")
+	os.Stderr.WriteString("satl-init: only FreeBSD and Linux need this command\n")
 	os.Exit(1)
 }

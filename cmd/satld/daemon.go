@@ -37,6 +37,7 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/host/command"
+	"satld/internal/host/dnssockets"
 	"satld/internal/host/imageuse"
 	"satld/internal/host/platform"
 	"satld/internal/host/porthealth"
@@ -204,7 +205,7 @@ func (d *daemon) openTraffic(ctx context.Context) {
 		},
 	})
 	d.names = resolver.New(ctx, resolver.Config{
-		Table: d.traffic, Services: services, Networks: d.host.networks, Shims: d.host.runtime, Self: []string{d.self, jailDNSCommand},
+		Table: d.traffic, Services: services, Networks: d.host.networks, Shims: d.host.runtime, Self: []string{d.self, dnssockets.JailCommand},
 		NoHostRules: d.cfg.Redirect == "off", Logger: d.log, Registerer: d.metrics,
 	})
 	d.networks = &announcedNetworks{Manager: d.host.networks, names: d.names, table: d.traffic, log: d.log}

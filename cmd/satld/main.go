@@ -21,6 +21,7 @@ import (
 	"github.com/moby/sys/reexec"
 	"github.com/spf13/pflag"
 
+	"satld/internal/host/dnssockets"
 	"satld/internal/host/platform"
 	"satld/internal/host/priority"
 	"satld/internal/store/limits"
@@ -39,9 +40,6 @@ var (
 
 // wireGuardCommand runs a WireGuard interface for kernels without one.
 const wireGuardCommand = "wireguard"
-
-// jailDNSCommand opens the sockets of DNS in a jail.
-const jailDNSCommand = "jail-dns"
 
 const needsRoot = "satld must run as root. To let other users control it, see --socket-group."
 
@@ -85,7 +83,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 		defer stop()
 		return exitStatus(shim.MainWithPorts(ctx, args[1:], new(resolver.Standby), new(forward.Guest)), stderr)
-	case jailDNSCommand: // started by the daemon, not by users
+	case dnssockets.JailCommand: // started by the daemon, not by users
 		protect()
 		return exitStatus(resolver.JailMain(args[1:]), stderr)
 	case wireGuardCommand: // started by the daemon, not by users

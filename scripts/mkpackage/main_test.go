@@ -27,7 +27,7 @@ func build(t *testing.T) pkg {
 	t.Helper()
 	testutil.Slow(t, "collects the licenses of all modules")
 	binaries := t.TempDir()
-	for _, name := range []string{"satld", "satl"} {
+	for _, name := range []string{"satld", "satl", "satl-init"} {
 		if err := os.WriteFile(filepath.Join(binaries, name), []byte("program "+name), 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -127,7 +127,7 @@ func TestManifest(t *testing.T) {
 		t.Errorf("%d files of %d bytes staged, %d of %d in the manifest", len(found), size, len(m.Files), m.FlatSize)
 	}
 	for path, perm := range map[string]string{
-		"/usr/local/sbin/satld": "0555", "/usr/local/bin/satl": "0555", "/usr/local/etc/rc.d/satld": "0555",
+		"/usr/local/sbin/satld": "0555", "/usr/local/sbin/satl-init": "0555", "/usr/local/bin/satl": "0555", "/usr/local/etc/rc.d/satld": "0555",
 		"/usr/local/etc/satl/satld.toml.sample": "0644", "/usr/local/share/doc/satld/README.md": "0644",
 		"/usr/local/share/man/man8/satld.8": "0644", "/usr/local/share/bash-completion/completions/satl": "0644",
 	} {

@@ -9,7 +9,7 @@ import (
 	"net/netip"
 	"time"
 
-	"satld/traffic/internal/fdmsg"
+	"satld/internal/host/fdmsg"
 	"satld/traffic/redirect"
 )
 

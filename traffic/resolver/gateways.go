@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"satld/internal/host/dnssockets"
 	"satld/traffic/dns"
 )
 
@@ -37,7 +38,7 @@ func (r *Resolver) UpdateGateways(ctx context.Context) (err error) {
 	for _, a := range addrs {
 		at := netip.AddrPortFrom(a, bound)
 		wanted[key("gateway "+at.String())] = &listener{
-			open: func(context.Context) (sockets, error) { return listen(at) },
+			open: func(context.Context) (sockets, error) { return dnssockets.Listen(at) },
 			addr: netip.AddrPortFrom(a, port),
 			client: func() dns.Client {
 				c, known := (*r.gateways.Load())[a]

@@ -8,31 +8,40 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/netip"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"satld/internal/host/bsdsys"
+	"satld/internal/host/dnssockets"
+	"satld/internal/host/fdmsg"
 	"satld/internal/host/priority"
 )
 
 // jailTimeout limits the process that opens the sockets.
 const jailTimeout = time.Minute
 
-// runInJail runs JailMain, and returns the sockets that it sends.
+// runInJail runs JailMain, and returns the sockets that it sends. satl-init starts much faster than satld, but it
+// may be missing or outdated where programs were copied by hand. Any other failure repeats, and is reported then.
 func runInJail(ctx context.Context, self []string, jid int) (sockets, error) {
+	small := []string{filepath.Join(filepath.Dir(self[0]), "satl-init"), dnssockets.JailCommand}
+	if s, err := socketsFrom(ctx, small, jid); err == nil || errors.Is(err, errTimeLimit) {
+		return s, err
+	}
+	return socketsFrom(ctx, self, jid)
+}
+
+func socketsFrom(ctx context.Context, self []string, jid int) (sockets, error) {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("socketpair: %w", err)
 	}
 	theirs := os.NewFile(uintptr(pair[1]), "sockets")
 	defer theirs.Close()
-	ours, err := unixConn(os.NewFile(uintptr(pair[0]), "sockets"))
+	ours, err := fdmsg.Conn(os.NewFile(uintptr(pair[0]), "sockets"))
 	if err != nil {
 		return nil, err
 	}
@@ -55,52 +64,5 @@ func runInJail(ctx context.Context, self []string, jid int) (sockets, error) {
 	return m.sockets, nil
 }
 
-// unixConn replaces the file of a socket by a connection.
-func unixConn(f *os.File) (*net.UnixConn, error) {
-	defer f.Close()
-	c, err := net.FileConn(f)
-	if err != nil {
-		return nil, err
-	}
-	if u, ok := c.(*net.UnixConn); ok {
-		return u, nil
-	}
-	return nil, errors.Join(fmt.Errorf("%s is no unix socket", f.Name()), c.Close())
-}
-
-// JailMain enters the jail with the given number, which a process cannot leave again. It shortens
-// TIME_WAIT, opens sockets there, and sends them over its standard input.
-//
-// The sockets belong to a child jail that has only Addr. The kernel then lets the container's own
-// servers bind 0.0.0.0:53, whatever their user and options (in_pcblookup_local in
-// sys/netinet/in_pcb.c). The child is dying once this process has ended, and gone with the sockets.
-func JailMain(args []string) error {
-	if len(args) != 1 {
-		return errors.New("want the number of a jail")
-	}
-	jid, err := strconv.Atoi(args[0])
-	if err != nil {
-		return fmt.Errorf("number of the jail: %w", err)
-	}
-	parent, err := unixConn(os.Stdin)
-	if err != nil {
-		return err
-	}
-	if err := bsdsys.EnterJail(jid); err != nil {
-		return err
-	}
-	if err := bsdsys.SetNumber(bsdsys.SegmentLifetime, bsdsys.JailSegmentLifetime); err != nil {
-		return err
-	}
-	if err := bsdsys.AddToLoopback(Addr); err != nil {
-		return fmt.Errorf("add %s to lo0: %w", Addr, err)
-	}
-	if err := bsdsys.EnterNewJail("dns", Addr); err != nil {
-		return fmt.Errorf("create child of jail %d: %w", jid, err)
-	}
-	s, err := listen(netip.AddrPortFrom(Addr, port))
-	if err != nil {
-		return err
-	}
-	return send(parent, message{kind: kindSockets, sockets: s})
-}
+// JailMain opens the sockets in the jail with the given number, and sends them over its standard input.
+func JailMain(args []string) error { return dnssockets.JailMain(args) }

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"satld/internal/host/fdmsg"
 	"satld/traffic"
 	"satld/traffic/dns"
-	"satld/traffic/internal/fdmsg"
 )
 
 // kind is the kind of a message between a daemon and a standby, which may be of different releases.

@@ -23,13 +23,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"satld/internal/host/dnssockets"
 	"satld/internal/util/loop"
 	"satld/traffic"
 	"satld/traffic/dns"
 )
 
 // Addr is the address of the DNS server in each container, as in Docker.
-var Addr = netip.AddrFrom4([4]byte{127, 0, 0, 11})
+var Addr = dnssockets.Addr
 
 const (
 	// The waits before sockets are opened again. Those of a jail cost a process.

@@ -12,11 +12,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"satld/internal/host/dnssockets"
 	"satld/traffic/dns"
 )
 
 const (
-	port uint16 = 53
+	port = dnssockets.Port
 	// divertedPort is where sockets are bound on Linux, which lets no other server listen on
 	// 0.0.0.0:53 beside them. No protocol is assigned to it, and it is no ephemeral port.
 	divertedPort uint16 = 14
@@ -25,28 +26,6 @@ const (
 // sockets are the descriptors of a listener: UDP, TCP, and any that only need to stay open. They
 // are no os.Files, which would wake a standby for each query.
 type sockets []int
-
-// listen opens sockets in the network stack of the calling thread. The address need not exist.
-func listen(at netip.AddrPort) (s sockets, err error) {
-	for _, kind := range []int{unix.SOCK_DGRAM, unix.SOCK_STREAM} {
-		fd, err := unix.Socket(unix.AF_INET, kind|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
-		if err == nil {
-			s = append(s, fd)
-			err = setOptions(fd, kind, at.Addr())
-		}
-		if err == nil {
-			err = unix.Bind(fd, &unix.SockaddrInet4{Addr: at.Addr().As4(), Port: int(at.Port())})
-		}
-		if err == nil && kind == unix.SOCK_STREAM {
-			err = unix.Listen(fd, unix.SOMAXCONN)
-		}
-		if err != nil {
-			s.close()
-			return nil, fmt.Errorf("listen on %s: %w", at, err)
-		}
-	}
-	return s, nil
-}
 
 // close closes the sockets in the background, because Linux takes milliseconds to delete the
 // rules that belong to one.

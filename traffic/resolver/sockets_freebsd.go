@@ -8,8 +8,6 @@ import (
 	"net"
 	"net/netip"
 
-	"golang.org/x/sys/unix"
-
 	"satld/internal/host/bsdsys"
 	"satld/traffic/dns"
 )
@@ -24,14 +22,6 @@ func dialerBeside(*net.UDPConn) dns.DialFunc { return nil }
 func canDivert() bool { return false }
 
 func divertGateways([]netip.Addr) (sockets, error) { return nil, errors.ErrUnsupported }
-
-func setOptions(fd, _ int, addr netip.Addr) error {
-	err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
-	if err == nil && addr != Addr { // a jail may not, and has the address
-		err = unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_BINDANY, 1)
-	}
-	return err
-}
 
 // openInside opens sockets in a jail, with a process that runs JailMain. That needs a child jail,
 // which the container may create for just this time.

@@ -17,6 +17,7 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
+	"satld/internal/host/dnssockets"
 	"satld/internal/host/nfbatch"
 	"satld/traffic/dns"
 )
@@ -26,14 +27,6 @@ const dialsInside = true
 
 // JailMain exists on FreeBSD only.
 func JailMain([]string) error { return errors.New("this system has no jails") }
-
-func setOptions(fd, kind int, _ netip.Addr) error {
-	err := unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_FREEBIND, 1)
-	if err == nil && kind == unix.SOCK_STREAM {
-		err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
-	}
-	return err
-}
 
 // openInside opens sockets in a container's network namespace.
 func openInside(_ context.Context, c Container, _ []string) (sockets, error) {
@@ -51,7 +44,8 @@ func openInside(_ context.Context, c Container, _ []string) (sockets, error) {
 		return nil, err
 	}
 	defer leave()
-	s, err := listen(netip.AddrPortFrom(Addr, divertedPort))
+	var s sockets
+	s, err := dnssockets.Listen(netip.AddrPortFrom(Addr, divertedPort))
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +55,7 @@ func openInside(_ context.Context, c Container, _ []string) (sockets, error) {
 	}
 	if err != nil { // without nftables
 		s.close()
-		return listen(netip.AddrPortFrom(Addr, port))
+		return dnssockets.Listen(netip.AddrPortFrom(Addr, port))
 	}
 	return append(s, rules...), nil
 }

@@ -79,7 +79,7 @@ func (d *Daemon) Background(program string, args ...string) (output *testutil.Bu
 // Install replaces the programs in a directory with new files, as a package manager does.
 func Install(t *testing.T, from, to string) {
 	t.Helper()
-	for _, program := range BySystem([]string{"satld", "satl", "satl-init"}, []string{"satld", "satl"}) {
+	for _, program := range []string{"satld", "satl", "satl-init"} {
 		mustExecute(t, "install", filepath.Join(from, program), to)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 
 	"golang.org/x/sys/unix"
 )
@@ -82,4 +83,17 @@ func Receive(c *net.UnixConn) (m Message, err error) {
 	m.Kind, m.Body = header[0], make([]byte, size)
 	_, err = io.ReadFull(c, m.Body)
 	return m, err
+}
+
+// Conn replaces the file of a socket by a connection.
+func Conn(f *os.File) (*net.UnixConn, error) {
+	defer f.Close()
+	c, err := net.FileConn(f)
+	if err != nil {
+		return nil, err
+	}
+	if u, ok := c.(*net.UnixConn); ok {
+		return u, nil
+	}
+	return nil, errors.Join(fmt.Errorf("%s is no unix socket", f.Name()), c.Close())
 }
