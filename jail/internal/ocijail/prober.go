@@ -9,10 +9,13 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
+
+	specs "github.com/opencontainers/runtime-spec/specs-go"
 
 	"satld/internal/host/priority"
 	"satld/internal/util/loop"
@@ -54,23 +57,27 @@ func (p *ocijailProber) Run(kill context.Context, id string, argv []string, out 
 
 // process returns the process.json of a probe: the container's process with another command.
 // ocijail reads it from a pipe, so that a full or slow disk fails no probe.
-func (p *ocijailProber) process(id string, argv []string) ([]byte, error) {
+func (p *ocijailProber) process(id string, argv []string) (*specs.Process, error) {
 	config, err := p.dir.Bundle(id)
 	if err != nil {
 		return nil, err
 	}
 	process := *config.Process
 	process.Args, process.Terminal = argv, false
-	b, err := json.Marshal(&process)
-	if err != nil {
-		return nil, fmt.Errorf("probe container %s: %w", id, err)
+	return &process, nil
+}
+
+// umaskTarget returns the cheapest way to give a probe its umask.
+func umaskTarget(process *specs.Process) umask.Target {
+	if process.User.UID == 0 || slices.Index(process.Args, "/bin/sh") == 0 {
+		return umask.Command
 	}
-	return b, nil
+	return umask.Self
 }
 
 // attempt runs `ocijail exec` and returns when none of the processes that it started
 // is left.
-func (p *ocijailProber) attempt(kill context.Context, argv []string, process []byte, out io.Writer, started func()) (int, error) {
+func (p *ocijailProber) attempt(kill context.Context, argv []string, process *specs.Process, out io.Writer, started func()) (int, error) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		return -1, fmt.Errorf("create output pipe of probe: %w", err)
@@ -134,16 +141,20 @@ func (p *ocijailProber) attempt(kill context.Context, argv []string, process []b
 	}
 }
 
-// launch starts `ocijail exec` with input, and with out as its output. The process must not lead a
+// launch starts `ocijail exec` for a process, and with out as its output. The process must not lead a
 // group or session, because ocijail calls setsid(2), which fails for a leader.
-func launch(argv []string, input []byte, out *os.File) (pid int, err error) {
+func launch(argv []string, process *specs.Process, out *os.File) (pid int, err error) {
+	input, err := json.Marshal(process)
+	if err != nil {
+		return 0, fmt.Errorf("encode probe: %w", err)
+	}
 	in, feed, err := os.Pipe()
 	if err != nil {
 		return 0, fmt.Errorf("create input pipe of probe: %w", err)
 	}
 	defer in.Close()
 	sys := syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // a probe is useless without the daemon
-	pid, _, err = umask.Start(umask.Self, sys, func(sys *syscall.SysProcAttr) (int, error) {
+	pid, _, err = umask.Start(umaskTarget(process), sys, func(sys *syscall.SysProcAttr) (int, error) {
 		return reap.Start(argv, &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{in.Fd(), out.Fd(), out.Fd()}, Sys: sys})
 	})
 	if err != nil {

@@ -4,7 +4,7 @@
 //
 // ocijail ignores process.user.umask, and sets 077 just before it executes a command. A wrapper would need
 // a program in every image. So satld traces ocijail up to that call, and makes it call umask(2) again. The
-// command itself is never traced, because the kernel would ignore its set-user-ID bit.
+// command itself is not traced, because the kernel would ignore its set-user-ID bit.
 //
 // If the host forbids tracing, commands still run, and a warning is logged. On Linux, nothing is traced.
 package umask
@@ -22,6 +22,9 @@ const (
 	None  Target = iota // it starts no command now
 	Self                // the runtime itself
 	Child               // the first process that it forks
+	// Command is Self, but stops the process only once, when it has become the command. That is much cheaper, and
+	// suits a command whose set-user-ID bit cannot give it more rights.
+	Command
 )
 
 // StartFunc starts the runtime as a child of this process.

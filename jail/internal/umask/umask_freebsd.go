@@ -50,8 +50,8 @@ func follow(t tracee, target Target) {
 		warn(err)
 		return
 	}
-	if target == Self {
-		warn(correct(t))
+	if target != Child {
+		warn(correct(t, target))
 		warn(t.detach())
 		return
 	}
@@ -64,14 +64,18 @@ func follow(t tracee, target Target) {
 }
 
 // correct lets a stopped process run until it has set its umask, and replaces that.
-func correct(t tracee) error {
-	stop, err := t.runUntil(eventCallReturns|eventExec, func(s stop) bool {
+func correct(t tracee, target Target) error {
+	events := int32(eventExec)
+	if target == Self {
+		events |= eventCallReturns
+	}
+	stop, err := t.runUntil(events, func(s stop) bool {
 		return s.Flags&flagExec != 0 || s.Syscall_code == unix.SYS_UMASK
 	})
 	if err != nil {
 		return err
 	}
-	if stop.Flags&flagExec != 0 {
+	if target == Self && stop.Flags&flagExec != 0 {
 		return errors.New("ocijail did not call umask")
 	}
 	return t.call(unix.SYS_UMASK, Value)
