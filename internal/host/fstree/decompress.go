@@ -12,13 +12,15 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	"github.com/moby/go-archive/compression"
+
+	"satld/internal/host/priority"
 )
 
 // Decompress returns the archive without its compression, if any, until ctx is done. gzip, bzip2
 // and zstd are handled in this process, xz by the program of that name. The library
 // would run unpigz for gzip if it is installed, whose errors callers could not classify.
 func Decompress(ctx context.Context, archive io.Reader) (io.ReadCloser, error) {
-	buffered := bufio.NewReaderSize(ctxReader{ctx, archive}, 64<<10)
+	buffered := bufio.NewReaderSize(&bulkReader{ctx: ctx, r: archive}, 64<<10)
 	head, err := buffered.Peek(10)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
@@ -40,13 +42,15 @@ func Decompress(ctx context.Context, archive io.Reader) (io.ReadCloser, error) {
 	return compression.DecompressStream(buffered)
 }
 
-// ctxReader fails with the context's error once the context is done.
-type ctxReader struct {
-	ctx context.Context
-	r   io.Reader
+// bulkReader leaves CPU time to the tasks, and fails with the context's error once the context is done.
+type bulkReader struct {
+	pace priority.Bulk
+	ctx  context.Context
+	r    io.Reader
 }
 
-func (c ctxReader) Read(p []byte) (int, error) {
+func (c *bulkReader) Read(p []byte) (int, error) {
+	c.pace.Pause()
 	if err := c.ctx.Err(); err != nil {
 		return 0, err
 	}

@@ -9,6 +9,7 @@ package priority
 import (
 	"context"
 	"os/exec"
+	"time"
 )
 
 // RunTool is cmd.Run with the priority that Tool gives.
@@ -18,4 +19,23 @@ func RunTool(ctx context.Context, cmd *exec.Cmd) error {
 	}
 	defer Tool(ctx, cmd.Process)()
 	return cmd.Wait()
+}
+
+// burst is how long bulk work keeps a CPU from the tasks.
+const burst = 20 * time.Millisecond
+
+// Bulk paces long work of satld itself, such as unpacking an image, so that it does not outrank the tasks. Its zero value is ready for use.
+type Bulk struct{ next time.Time }
+
+// Pause lets waiting processes run if the work has had its burst. Call it between small steps.
+func (b *Bulk) Pause() { b.pause(yield) }
+
+func (b *Bulk) pause(yield func()) {
+	begun := time.Now()
+	if begun.Before(b.next) {
+		return
+	}
+	yield()
+	// The work keeps half of the time, or many busy tasks would stall the update that relieves them.
+	b.next = time.Now().Add(max(burst, time.Since(begun)))
 }

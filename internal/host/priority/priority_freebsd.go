@@ -81,3 +81,7 @@ func ownNice() int {
 	nice, _ := unix.Getpriority(unix.PRIO_PROCESS, 0) // it fails only for other processes
 	return int(int32(nice))
 }
+
+// yield queues the thread behind all others once. sched_yield(2) would keep its rank, and a lasting low
+// priority would also hold up the goroutines that wait for this thread.
+func yield() { unix.Syscall(unix.SYS_YIELD, 0, 0, 0) } //nolint:errcheck // it cannot fail

@@ -20,3 +20,5 @@ func Tool(context.Context, *os.Process) (ended func()) { return func() {} }
 
 // Lowered returns argv here.
 func Lowered(argv []string) []string { return argv }
+
+func yield() {}
