@@ -79,7 +79,13 @@ func (l *ifconfigLinks) used(ctx context.Context) ([]usedPrefix, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list routes: %w", err)
 	}
-	return l.mark.usedBy(all, parseNetstat(routes)), nil
+	// The routes may be those of a bridge of ours that has come or gone while netstat ran.
+	later, err := l.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	later = slices.DeleteFunc(later, func(i bsdsys.Interface) bool { return !l.mark.owns(i) })
+	return l.mark.usedBy(append(all, later...), parseNetstat(routes)), nil
 }
 
 func (l *ifconfigLinks) uplinkMTU(ctx context.Context) (int, error) {
