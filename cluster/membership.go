@@ -128,7 +128,6 @@ func openMembership(ctx context.Context, cfg Config, log *slog.Logger, listener 
 	if _, err := m.lookAtAddress(ctx, false, m.record.get().settled()); err != nil {
 		return nil, err
 	}
-	m.broker = connectionbroker.New(remotes.NewRemotes(m.record.managers()...))
 	// Earlier releases keep their assignments there. After a downgrade they must not find outdated ones.
 	if err := os.RemoveAll(filepath.Join(cfg.StateDir, "worker")); err != nil {
 		log.Warn("cannot remove the task database of an earlier release", "err", err)
@@ -152,7 +151,7 @@ func openMembership(ctx context.Context, cfg Config, log *slog.Logger, listener 
 	if err != nil {
 		return nil, err
 	}
-	return m, m.connect(state.joined)
+	return m, m.connect(remotes.NewRemotes(m.record.managers()...), state.joined)
 }
 
 // openConns prepares the calls to other nodes.
@@ -193,15 +192,15 @@ func (m *membership) openRaft(state savedState) (err error) {
 
 // connect creates and connects the parts of a node. joined means that the node has joined
 // others.
-func (m *membership) connect(joined bool) (err error) {
+func (m *membership) connect(managers remotes.Remotes, joined bool) (err error) {
 	self, cfg, log := m.id.NodeID(), m.cfg, m.log
 	applied := rpc.AppliedIndex{Raft: m.raft, Closed: m.closed}
 	access := &rpc.Access{Sec: m.id.Sec, Store: m.store, Advertise: m.advertise}
-	m.calls = &rpc.Router{Access: access, Conns: m.conns, Sockets: cfg.Sockets, Remotes: m.broker.Remotes(), Quorum: m.quorum, Handlers: make(map[string]rpc.Call)}
-	m.managers = &knownManagers{self: self, advertise: m.advertise, record: m.record, remotes: m.broker.Remotes(), quorum: m.quorum, conns: m.conns, log: log}
+	m.calls = &rpc.Router{Access: access, Conns: m.conns, Sockets: cfg.Sockets, Remotes: managers, Quorum: m.quorum, Handlers: make(map[string]rpc.Call)}
+	m.managers = &knownManagers{self: self, advertise: m.advertise, record: m.record, remotes: managers, quorum: m.quorum, conns: m.conns, log: log}
 	m.traffic = peertraffic.New(peertraffic.Config{
 		Self: self, Host: cmp.Or(m.record.get().DataPath, hostOf(m.advertise)), Table: cfg.Traffic, Reports: cfg.reports, Settings: cfg.NodeHealth, Reach: cfg.Reach,
-		Conns: m.conns, Sockets: cfg.Sockets, Remotes: m.broker.Remotes(), Managers: m.managers.otherAddrs, Store: m.store, Manager: m.raft != nil, Log: log,
+		Conns: m.conns, Sockets: cfg.Sockets, Remotes: managers, Managers: m.managers.otherAddrs, Store: m.store, Manager: m.raft != nil, Log: log,
 		File: dirsOf(cfg.StateDir).routes, Tunnels: cfg.Tunnels, Memory: cfg.paths, Moved: !m.moved.IsZero(),
 		Stale: func() bool { leader, _ := m.raft.Leader(); return leader == "" || m.quorum.Behind() },
 	})

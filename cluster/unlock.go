@@ -8,7 +8,6 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/swarmkit/v2/ca"
-	"github.com/moby/swarmkit/v2/connectionbroker"
 	"github.com/moby/swarmkit/v2/manager/encryption"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/remotes"
@@ -108,9 +107,8 @@ func (m *membership) openLocked() (err error) {
 // openIsolated opens a membership that knows no other node and accepts no connection, so all calls fail at once.
 func (m *membership) openIsolated() error {
 	m.listener.Close()
-	m.broker = connectionbroker.New(remotes.NewRemotes())
 	m.store = store.NewMemoryStore(nil)
-	if err := m.connect(true); err != nil {
+	if err := m.connect(remotes.NewRemotes(), true); err != nil {
 		return err
 	}
 	return m.servers.Pipe.Close()

@@ -175,7 +175,10 @@ func (s *snapshot) keepsSlotEmpty(prepared *api.Task) bool {
 		return false
 	}
 	return slices.ContainsFunc(s.slots, func(sl *slot) bool {
-		others := slices.DeleteFunc(slices.Clone(sl.live()), func(t *api.Task) bool { return t == prepared })
+		others := sl.live()
+		if i := slices.Index(others, prepared); i >= 0 {
+			others = slices.Concat(others[:i], others[i+1:])
+		}
 		waiting := fittest(others)
 		return waiting != nil && findsNoNode(waiting) && s.obstructs(prepared, waiting)
 	})

@@ -116,7 +116,11 @@ func (r rolloutPlanner) stalled(p *progress) bool {
 	return current == stepStopFirst || r.waitsForVolume(p.new) && slices.ContainsFunc(p.old, r.holdsQuorum)
 }
 
+// dependableOld returns an old task that can stay in place of the slot's other old ones.
 func (r rolloutPlanner) dependableOld(p *progress) *api.Task {
+	if len(p.old) < 2 {
+		return nil
+	}
 	return firstOf(p.old, func(t *api.Task) bool { return r.standing(t) == dependable })
 }
 

@@ -4,10 +4,8 @@ package deploy
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
-	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/internal/model/depends"
@@ -22,16 +20,13 @@ func (p *Plan) repeatMigrations(ctx context.Context) error {
 		if s.Before == nil || !usesNew || !depends.IsMigration(s.declared.Labels) {
 			continue
 		}
-		tasks, err := p.daemon.TaskList(ctx, swarm.TaskListOptions{Filters: filters.NewArgs(filters.Arg("service", s.ID))})
+		tasks, err := p.daemon.liveTasks(ctx, s.Before)
 		if err != nil {
-			return fmt.Errorf("list the tasks of service %s: %w", s.Name, err)
+			return err
 		}
 		s.repeated = !slices.ContainsFunc(tasks, unfinishedAttempt) // a forced update would interrupt it
 	}
 	return nil
 }
 
-func unfinishedAttempt(t swarm.Task) bool {
-	wanted := t.DesiredState == swarm.TaskStateReady || t.DesiredState == swarm.TaskStateRunning
-	return wanted && t.Status.State != swarm.TaskStateComplete
-}
+func unfinishedAttempt(t swarm.Task) bool { return t.Status.State != swarm.TaskStateComplete }
