@@ -54,6 +54,7 @@ type candidate struct {
 	zones           []*int // for each spread preference, the service's tasks on nodes with the same labels
 	failures        int
 	replicas, tasks int // of the service, and of all services
+	outgoing        int // the service's tasks that have a successor; replicas and zones leave them out
 }
 
 // compare puts the better place first.
@@ -64,6 +65,7 @@ func (a *candidate) compare(b *candidate) int {
 		slices.CompareFunc(a.zones, b.zones, func(x, y *int) int { return *x - *y }),
 		max(a.failures, manyFailures-1)-max(b.failures, manyFailures-1),
 		a.replicas-b.replicas,
+		a.outgoing-b.outgoing, // they may hold a port or device of the host
 		a.tasks-b.tasks,
 		a.failures-b.failures,
 	)
@@ -157,11 +159,12 @@ func (c *chooser) list(t *api.Task, inPlace bool) {
 		nodes = append(nodes, n)
 	}
 	c.filters.SetTask(t)
-	zones := make(map[string]*int)
+	zones, outgoing := make(map[string]*int), c.outgoing(t)
 	for _, n := range nodes {
 		l := c.usage.loads[n.ID]
 		one := &candidate{
-			node: n, handicap: handicapOf(n), failures: len(c.usage.failures[trialOf(t, n.ID)]), replicas: l.byService[t.ServiceID], tasks: l.tasks,
+			node: n, handicap: handicapOf(n), failures: len(c.usage.failures[trialOf(t, n.ID)]),
+			replicas: l.byService[t.ServiceID] - outgoing[n.ID], tasks: l.tasks, outgoing: outgoing[n.ID],
 		}
 		for _, zone := range zonesOf(n, t.Spec.Placement) {
 			zones[zone] = cmp.Or(zones[zone], new(int))
@@ -173,6 +176,30 @@ func (c *chooser) list(t *api.Task, inPlace bool) {
 		}
 	}
 	c.why.text = c.filters.Explain()
+}
+
+// outgoing counts by node the tasks of t's service that an update is replacing. If they counted as
+// replicas, each update could gather the service on fewer nodes.
+func (c *chooser) outgoing(t *api.Task) map[string]int {
+	if t.NodeID != "" || t.Slot == 0 {
+		return nil
+	}
+	counts, newest := make(map[string]int), make(map[uint64]*api.Task)
+	for stored := range storepeek.EachTaskOf(c.tx, t.ServiceID) {
+		next := cmp.Or(c.usage.placed[stored.ID], c.usage.waiting[stored.ID])
+		if next == nil || !active(next) {
+			continue
+		}
+		old := newest[next.Slot]
+		if old != nil && old.Meta.CreatedAt.Compare(next.Meta.CreatedAt) > 0 {
+			old, next = next, old
+		}
+		newest[next.Slot] = next
+		if old != nil && c.usage.placed[old.ID] != nil && taskstate.Of(next).Rollout.ID != "" { // other successors are meant to move
+			counts[old.NodeID]++
+		}
+	}
+	return counts
 }
 
 func (c *chooser) fits(n *api.Node) bool {
