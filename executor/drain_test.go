@@ -230,7 +230,7 @@ func TestDrainFollowsClients(t *testing.T) {
 		labels map[string]string
 		want   time.Duration
 	}{
-		"no connections": {use: func(time.Duration) sockets.Sample { return sockets.Sample{Accepted: 7} }},
+		"no connections": {use: func(time.Duration) sockets.Sample { return sockets.Sample{Accepted: 7} }, want: stop.WatchTime},
 		"outgoing traffic": {use: func(time.Duration) sockets.Sample {
 			return withConns(sockets.Conn{Remote: neighbour, Unsent: 9, Unanswered: true})
 		}},
@@ -252,7 +252,7 @@ func TestDrainFollowsClients(t *testing.T) {
 		}, want: 5 * s},
 		"datagrams": {use: func(at time.Duration) sockets.Sample {
 			return sockets.Sample{Datagrams: 1 + uint64(min(at, 4*s)/(s/2))}
-		}, want: 7*s + stop.DatagramTime},
+		}, want: 7*s + stop.WatchTime},
 		"fixed, idle": {use: usedBefore(keptAlive, time.Minute), labels: drainOf("30s"), want: 30 * s},
 		"fixed, busy": {use: requests(neighbour, s, time.Hour), labels: drainOf("2s"), want: 2*s + stop.SettleQuiet},
 	} {

@@ -41,8 +41,9 @@ const (
 	DrainLimit = healthcheck.DrainBound
 	// QuietTime allows for a client that sends a request every two seconds.
 	QuietTime = 3 * time.Second
-	// DatagramTime is how long a server of UDP is watched at least: its sockets do not show when it was last used.
-	DatagramTime = 500 * time.Millisecond
+	// WatchTime is how long a server is watched at least. Only its counters show datagrams, and
+	// connections that the client has closed first.
+	WatchTime = 500 * time.Millisecond
 	// answerTime is how long a request without an answer counts as being served. The limit is for
 	// protocols in which the client has the last word.
 	answerTime = 10 * time.Second

@@ -229,8 +229,8 @@ func (s *State) withdrawn(now time.Time) Action {
 // drain waits for clients that still know the task: for the fixed time, and then while they use it.
 func (s *State) drain(now time.Time) Action {
 	begun, end := s.DrainBy.Add(-s.Drain), s.DrainBy
-	if s.Follow && s.clients.last.Datagrams > 0 {
-		end = loop.Later(end, begun.Add(DatagramTime))
+	if last := s.clients.last; s.Follow && (last.Datagrams > 0 || last.Accepted > 0 && s.served) {
+		end = loop.Later(end, begun.Add(WatchTime))
 	}
 	if now.Before(end) {
 		return Action{Do: Look, After: end.Sub(now)}

@@ -80,3 +80,35 @@ func TestStopIsOrderedAndBounded(t *testing.T) {
 		}
 	})
 }
+
+// A client such as curl closes first, and leaves no socket in the task.
+func TestDrainNoticesClientsWithoutSockets(t *testing.T) {
+	for _, c := range []struct {
+		name         string
+		before, more uint64 // accepted connections, and those in the first moments of the drain
+		served       bool
+		want         time.Duration
+	}{
+		{"busy", 5, 1, true, WatchTime + QuietTime},
+		{"idle", 5, 0, true, WatchTime},
+		{"never used", 0, 0, true, 0},
+		{"the last task", 5, 1, false, 0},
+	} {
+		now := epoch
+		s, a := Step(State{}, Order{Planned: true, Follow: true}, now)
+		for s.Stage <= Draining {
+			var e Event = Done{}
+			if now = now.Add(a.After); a.Do == Look {
+				sample := sockets.Sample{Accepted: c.before}
+				if now.After(epoch) {
+					sample.Accepted += c.more
+				}
+				e = Sample{Sample: sample, Served: c.served}
+			}
+			s, a = Step(s, e, now)
+		}
+		if took := now.Sub(epoch); took != c.want {
+			t.Errorf("%s: drained for %v, want %v", c.name, took, c.want)
+		}
+	}
+}
