@@ -170,6 +170,7 @@ func (d *shutdown) findServers(ctx context.Context, members []stop.Member, limit
 			if m.Data = rec.Inspect(ctx).Stores(); m.Data {
 				d.notePorts(ctx, rec, m)
 			}
+			d.supervisor.log.with(rec).Debug("order of stops", "data", m.Data, "listens", m.Listens, "dials", m.Dials)
 		})
 	}
 	finding.Wait()
