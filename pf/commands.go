@@ -28,6 +28,21 @@ type call struct {
 	stdin string
 }
 
+// anchor returns that of a loadCall.
+func (c call) anchor() string { return c.args[1] }
+
+// declaredTables returns the sorted names of the tables in the text of an anchor.
+func declaredTables(text string) (names []string) {
+	for line := range strings.Lines(text) {
+		if rest, ok := strings.CutPrefix(line, "table <"); ok {
+			name, _, _ := strings.Cut(rest, ">")
+			names = append(names, strings.Clone(name))
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // contents is what the anchors hold, or should hold.
 type contents struct {
 	rules redirect.Rules

@@ -81,19 +81,20 @@ type Redirector struct {
 	problem atomic.Pointer[string]
 	news    chan struct{} // see ProblemChanged
 
-	mu      sync.Mutex // held while the anchors are written or checked; guards the fields below
-	host    hostConfig // by the last readHost
-	written *contents  // what the anchors hold; nil: unknown
-	subnets []redirect.Subnet
-	loaded  string // the version of the anchors after they were last loaded
-	main    mainCheck
+	mu       sync.Mutex // held while the anchors are written or checked; guards the fields below
+	host     hostConfig // by the last readHost
+	written  *contents  // what the anchors hold; nil: unknown
+	subnets  []redirect.Subnet
+	loaded   string              // the version of the anchors after they were last loaded
+	declared map[string][]string // the sorted names of the tables in each anchor's last load
+	main     mainCheck
 }
 
 // New returns a Redirector. It fails if the main ruleset does not evaluate our anchors,
 // and writes nothing before the first Apply.
 func New(ctx context.Context, cfg Config) (*Redirector, error) {
 	r := &Redirector{cfg: cfg, log: cfg.Logger, run: cfg.Run, news: make(chan struct{}, 1), anchors: anchors{nat: "satl/nat", rdr: "satl/rdr"}}
-	r.log = cmp.Or(r.log, slog.Default())
+	r.log, r.declared = cmp.Or(r.log, slog.Default()), make(map[string][]string)
 	if r.run == nil {
 		r.run = command.Run
 	}
@@ -161,6 +162,7 @@ func (r *Redirector) write(ctx context.Context, old *contents, now contents) (er
 		if err := r.load(ctx, c); err != nil {
 			return fmt.Errorf("write pf anchors: %w", err)
 		}
+		r.declared[c.anchor()] = declaredTables(c.stdin)
 	}
 	for _, t := range tables {
 		if err := r.kernel.SetTable(ctx, r.anchors.rdr, t.name, t.entries); err != nil {
@@ -227,7 +229,8 @@ func (r *Redirector) killLeftovers(ctx context.Context, now redirect.Rules) erro
 }
 
 // version returns a text that changes with the rules in the anchors, and with the names of their tables:
-// a constant table cannot be changed, but it can be deleted.
+// a constant table cannot be changed, but it can be deleted. It leaves out the tables of earlier rules,
+// which the kernel removes some seconds after a load.
 func (r *Redirector) version(ctx context.Context) (version string, err error) {
 	for _, anchor := range []string{r.anchors.nat, r.anchors.rdr} {
 		rules, rulesErr := r.kernel.RulesVersion(ctx, anchor)
@@ -235,6 +238,10 @@ func (r *Redirector) version(ctx context.Context) (version string, err error) {
 		if err := cmp.Or(rulesErr, tablesErr); err != nil {
 			return "", fmt.Errorf("list pf anchors: %w", err)
 		}
+		tables = slices.DeleteFunc(tables, func(name string) bool {
+			_, declared := slices.BinarySearch(r.declared[anchor], name)
+			return !declared
+		})
 		version += fmt.Sprintln(rules, slices.Sorted(slices.Values(tables)))
 	}
 	return version, nil

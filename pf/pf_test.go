@@ -250,6 +250,18 @@ func TestAudit(t *testing.T) {
 	}
 }
 
+func TestAuditIgnoresTablesOfEarlierRules(t *testing.T) {
+	m := newMemory()
+	r := open(t, m)
+	must(t, r.Apply(t.Context(), rulesOf()))
+	m.anchors["satl/nat"].tables["satl_x_gone"] = nil
+	must(t, r.Apply(t.Context(), rulesOf(web("10.88.0.2:80"))))
+	delete(m.anchors["satl/nat"].tables, "satl_x_gone")
+	if same, err := r.Audit(t.Context()); !same || err != nil {
+		t.Errorf("got %t, %v", same, err)
+	}
+}
+
 // The periodic Apply of the same rules loads them only if the anchors differ, even without an audit.
 func TestRepeatedApply(t *testing.T) {
 	m := newMemory()
