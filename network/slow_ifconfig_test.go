@@ -4,6 +4,8 @@ package network
 
 import (
 	"context"
+	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -39,4 +41,17 @@ func TestSlowIfconfig(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestBridgeAppearsWhileRoutesAreListed(t *testing.T) {
+	const own mark = "01234567"
+	b, subnet := newBSD(), netip.MustParsePrefix("10.88.128.1/20")
+	l := newIfconfigLinks(own, nil, func(ctx context.Context, c command.Command) (string, error) {
+		b.links = append(b.links, &bsdLink{name: "sb0", descr: own.label("n", "ingress"), up: true, mtu: 1500, inet: []netip.Prefix{subnet}})
+		return b.run(ctx, c)
+	}, toolkernel.New(b.run), nil)
+	used, err := l.used(t.Context())
+	if err != nil || slices.ContainsFunc(used, func(u usedPrefix) bool { return u.obstructs(subnet) }) {
+		t.Errorf("others use %v, %v", used, err)
+	}
 }

@@ -15,7 +15,8 @@ import (
 )
 
 // FindText returns the regular files below dir, also on mounted file systems, that contain a text as it
-// is, in hex, or as part of something in base64. Files may be removed meanwhile.
+// is, in hex, or as part of something in base64. Files may be removed meanwhile. It leaves out
+// the memory that FreeBSD mounts below dir, which Linux shows only to containers.
 func FindText(t testing.TB, dir, text string) (found []string) {
 	t.Helper()
 	forms := [][]byte{[]byte(text), []byte(hex.EncodeToString([]byte(text))), []byte(strings.ToUpper(hex.EncodeToString([]byte(text))))}
@@ -35,7 +36,7 @@ func FindText(t testing.TB, dir, text string) (found []string) {
 			return nil
 		}
 		for _, form := range forms {
-			if bytes.Contains(content, form) {
+			if bytes.Contains(content, form) && (!inJailMemory(path) || inJailMemory(dir)) {
 				found = append(found, path)
 				break
 			}

@@ -2,7 +2,11 @@
 
 package database
 
-import "text/template"
+import (
+	"text/template"
+
+	"satld/test/e2e/internal/harness"
+)
 
 const (
 	password = "secret"
@@ -42,6 +46,9 @@ func (r release) renamed() release {
 	return r
 }
 
+// sharedMemory has the labels without which a node that is a jail gives PostgreSQL no System V IPC.
+var sharedMemory = harness.BySystem("", "satl.jail.sysvshm: new, satl.jail.sysvsem: new")
+
 // composeFile only shortens times, and leaves the order of updates to the preset. The drain
 // keeps a leaving server alive for long enough that a successor which does not wait meets it.
 var composeFile = template.Must(template.New("compose.yaml").Parse(`
@@ -57,6 +64,7 @@ services:
     pull_policy: never
     command: [postgres, -c, cluster_name={{.Version}}]
     environment: {POSTGRES_PASSWORD: ` + password + `}
+    labels: {` + sharedMemory + `}
     ports: ["{{.Port}}:5432"]
     volumes:
       - {{.Witness}}:/witness:ro

@@ -163,12 +163,18 @@ func sha256sum(args []string) error {
 	return err
 }
 
-// wget is `wget -qO- URL`.
+// wget is `wget -qO- URL` or `wget -qO /dev/null URL`.
 func wget(args []string) error {
-	if len(args) != 2 || args[0] != "-qO-" {
+	var out io.Writer
+	switch {
+	case len(args) == 2 && args[0] == "-qO-":
+		out = os.Stdout
+	case len(args) == 3 && args[0] == "-qO" && args[1] == os.DevNull:
+		out = io.Discard
+	default:
 		return errUsage
 	}
-	resp, err := http.Get("http://" + strings.TrimPrefix(args[1], "http://"))
+	resp, err := http.Get("http://" + strings.TrimPrefix(args[len(args)-1], "http://"))
 	if err != nil {
 		return err
 	}
@@ -176,6 +182,6 @@ func wget(args []string) error {
 	if resp.StatusCode != http.StatusOK {
 		return errors.New(resp.Status)
 	}
-	_, err = io.Copy(os.Stdout, resp.Body)
+	_, err = io.Copy(out, resp.Body)
 	return err
 }

@@ -20,7 +20,7 @@ var busyboxScripts = map[string]string{
 	"busybox": `exec "$@"`,
 	"usleep":  `exec sleep "$1e-6"`,
 	"stat":    `format=$(echo "$2" | sed 's/%a/@%Mp%Lp/; s/%s/%z/'); shift 2; out=$(/libexec/stat -f "$format" "$@") && echo "$out" | sed -E 's/@0?//'`,
-	"ping":    `exec /libexec/ping $(echo "$*" | sed 's/-W /-t /')`,
+	"ping":    `exec /libexec/ping $(echo "$*" | sed 's/-W */-t /')`,
 }
 
 func (freeBSD) addCommands(root *imageRoot) error {
