@@ -45,7 +45,7 @@ func openInside(_ context.Context, c Container, _ []string) (sockets, error) {
 	}
 	defer leave()
 	var s sockets
-	s, err := dnssockets.Listen(netip.AddrPortFrom(Addr, divertedPort))
+	s, err = dnssockets.Listen(netip.AddrPortFrom(Addr, divertedPort))
 	if err != nil {
 		return nil, err
 	}
