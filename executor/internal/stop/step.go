@@ -229,7 +229,8 @@ func (s *State) withdrawn(now time.Time) Action {
 // drain waits for clients that still know the task: for the fixed time, and then while they use it.
 func (s *State) drain(now time.Time) Action {
 	begun, end := s.DrainBy.Add(-s.Drain), s.DrainBy
-	if last := s.clients.last; s.Follow && (last.Datagrams > 0 || last.Accepted > 0 && s.served) {
+	seemsIdle := s.served && s.clients.last.Accepted > 0 && !s.clients.leavesAt(QuietTime).After(now)
+	if s.Follow && (s.clients.last.Datagrams > 0 || seemsIdle) {
 		end = loop.Later(end, begun.Add(WatchTime))
 	}
 	if now.Before(end) {
