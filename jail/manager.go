@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"satld/internal/host/command"
 	"satld/internal/util/keylock"
 	"satld/jail/internal/oci"
 	"satld/jail/shim"
@@ -132,23 +133,9 @@ func (cfg Config) resolve() (Config, error) {
 		cfg.ShimArgs = []string{"shim"}
 	}
 	if cfg.InitPath == "" {
-		cfg.InitPath = findSatlInit(cfg.Self)
+		cfg.InitPath = command.FindSatlInit(cfg.Self)
 	}
 	return cfg, nil
-}
-
-// findSatlInit returns the path of satl-init, which is installed beside satld, or "".
-func findSatlInit(self string) string {
-	for _, bin := range []string{self, os.Args[0]} {
-		if path, err := filepath.EvalSymlinks(bin); err == nil {
-			bin = path
-		}
-		path := filepath.Join(filepath.Dir(bin), "satl-init")
-		if st, err := os.Stat(path); err == nil && st.Mode().IsRegular() {
-			return path
-		}
-	}
-	return ""
 }
 
 func newManager(cfg Config, dir oci.StateDir, memoryDir string, sys oci.System) *Manager {

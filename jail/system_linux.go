@@ -6,6 +6,7 @@ import (
 	"context"
 	"os"
 
+	"satld/internal/host/command"
 	"satld/internal/host/finding"
 	"satld/internal/host/platform"
 	"satld/jail/internal/oci"
@@ -28,7 +29,7 @@ func checkSystem(ctx context.Context, path string) []finding.Finding {
 	out := runc.Check(ctx, path)
 	if self, err := os.Executable(); err != nil {
 		out = append(out, oci.RuntimeTopic.Unchecked(err))
-	} else if findSatlInit(self) == "" {
+	} else if command.FindSatlInit(self) == "" {
 		out = append(out, oci.RuntimeTopic.Failure("satl-init is not installed beside "+self+": install satld again", ""))
 	}
 	return out

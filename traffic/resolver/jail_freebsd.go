@@ -8,14 +8,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"satld/internal/host/command"
 	"satld/internal/host/dnssockets"
 	"satld/internal/host/fdmsg"
 	"satld/internal/host/priority"
@@ -25,11 +26,14 @@ import (
 const jailTimeout = time.Minute
 
 // runInJail runs JailMain, and returns the sockets that it sends. satl-init starts much faster than satld, but it
-// may be missing or outdated where programs were copied by hand. Any other failure repeats, and is reported then.
+// may be missing or outdated where programs were copied by hand.
 func runInJail(ctx context.Context, self []string, jid int) (sockets, error) {
-	small := []string{filepath.Join(filepath.Dir(self[0]), "satl-init"), dnssockets.JailCommand}
-	if s, err := socketsFrom(ctx, small, jid); err == nil || errors.Is(err, errTimeLimit) {
-		return s, err
+	if small := command.FindSatlInit(self[0]); small != "" {
+		s, err := socketsFrom(ctx, []string{small, dnssockets.JailCommand}, jid)
+		if err == nil || errors.Is(err, errTimeLimit) || ctx.Err() != nil {
+			return s, err
+		}
+		slog.Info("satl-init cannot open the sockets of DNS; trying without it", "err", err)
 	}
 	return socketsFrom(ctx, self, jid)
 }

@@ -16,14 +16,12 @@ func JailRoot(ctx context.Context, name, root string, readOnly bool) (string, er
 	if !readOnly {
 		return root, nil
 	}
-	jails, err := bsdsys.Host.Jails(ctx)
+	j, found, err := bsdsys.FindJail(ctx, bsdsys.Host, name)
 	if err != nil {
 		return "", fmt.Errorf("find the root of jail %s: %w", name, err)
 	}
-	for _, j := range jails {
-		if j.Name == name && !j.Dying {
-			return j.Path, nil
-		}
+	if !found || j.Dying {
+		return "", fmt.Errorf("jail %s: %w", name, fs.ErrNotExist)
 	}
-	return "", fmt.Errorf("jail %s: %w", name, fs.ErrNotExist)
+	return j.Path, nil
 }

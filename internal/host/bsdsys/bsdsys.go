@@ -59,6 +59,17 @@ type Jail struct {
 	Path  string
 }
 
+// FindJail returns the jail with this name. A live one takes precedence over dying ones, of which there can be several.
+func FindJail(ctx context.Context, k Kernel, name string) (jail Jail, found bool, err error) {
+	all, err := k.Jails(ctx)
+	for _, j := range all {
+		if j.Name == name && (!found || jail.Dying) {
+			jail, found = j, true
+		}
+	}
+	return jail, found, err
+}
+
 // A jail with its own network stack cannot die while it has connections in TIME_WAIT. The sysctl
 // SegmentLifetime with the value JailSegmentLifetime shortens that from 60 s to 4 s.
 const (

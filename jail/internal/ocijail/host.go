@@ -100,7 +100,7 @@ func (h *freebsdHost) Prepare(ctx context.Context, spec oci.Spec, config *specs.
 	if err := h.Check(ctx, spec); err != nil {
 		return err
 	}
-	j, ok, err := lookUpJail(ctx, spec.ID)
+	j, ok, err := bsdsys.FindJail(ctx, bsdsys.Host, spec.ID)
 	if err != nil {
 		return fmt.Errorf("look for a jail named %s: %w", spec.ID, err)
 	}
@@ -182,7 +182,7 @@ func (h *freebsdHost) Created(ctx context.Context, spec oci.Spec) error {
 	if spec.HostNetwork || spec.GetsResolver {
 		return nil
 	}
-	j, ok, err := lookUpJail(ctx, spec.ID)
+	j, ok, err := bsdsys.FindJail(ctx, bsdsys.Host, spec.ID)
 	if err != nil {
 		return fmt.Errorf("look for jail %s: %w", spec.ID, err)
 	}
@@ -286,7 +286,7 @@ func (h *freebsdHost) endProcesses(ctx context.Context, id string, ours bool) er
 	var removeErr error
 	for pause := 5 * time.Millisecond; ; pause = loop.Double(pause, 5*time.Millisecond, 250*time.Millisecond) {
 		reap.Orphans()
-		j, found, err := lookUpJail(ctx, id)
+		j, found, err := bsdsys.FindJail(ctx, bsdsys.Host, id)
 		if err != nil {
 			return fmt.Errorf("delete container %s: %w", id, err)
 		}
@@ -324,7 +324,7 @@ func (h *freebsdHost) JailRemains(ctx context.Context, id string) (bool, error) 
 		return false, err
 	}
 	if !known || rec.Deleted.IsZero() {
-		j, found, err := lookUpJail(ctx, id)
+		j, found, err := bsdsys.FindJail(ctx, bsdsys.Host, id)
 		if err != nil {
 			return false, err
 		}

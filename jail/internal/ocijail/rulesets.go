@@ -16,6 +16,7 @@ import (
 
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
+	"satld/internal/host/bsdsys"
 	"satld/jail/internal/oci"
 )
 
@@ -162,7 +163,7 @@ func (j *jailRulesets) reconcile(ctx context.Context, records map[string]jailRec
 			continue
 		}
 		// Without rules, a live jail would see each device that is attached later.
-		jail, found, err := lookUpJail(ctx, e.Name())
+		jail, found, err := bsdsys.FindJail(ctx, bsdsys.Host, e.Name())
 		if alive := found && !jail.Dying; err == nil && !alive {
 			err = j.remove(ctx, e.Name())
 		}

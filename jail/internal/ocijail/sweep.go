@@ -118,7 +118,7 @@ func (s *jailSweeper) Sweep(ctx context.Context, name string) (dying bool, err e
 		return false, err
 	}
 	reap.Orphans() // a zombie would keep its jail from dying
-	j, found, err := lookUpJail(ctx, name)
+	j, found, err := bsdsys.FindJail(ctx, bsdsys.Host, name)
 	if err != nil {
 		return false, err
 	}

@@ -29,35 +29,13 @@ func runTool(ctx context.Context, argv ...string) ([]byte, error) {
 	return []byte(out), err
 }
 
-// lookUpJail looks for the jail with this name: see FindJail.
-func lookUpJail(ctx context.Context, name string) (j bsdsys.Jail, found bool, err error) {
-	all, err := bsdsys.Host.Jails(ctx)
-	j, found = FindJail(all, name)
-	return j, found, err
-}
-
 // jailID returns the ID of the jail with this name, which must exist.
 func jailID(ctx context.Context, name string) (int, error) {
-	j, found, err := lookUpJail(ctx, name)
+	j, found, err := bsdsys.FindJail(ctx, bsdsys.Host, name)
 	if err == nil && !found {
 		err = fmt.Errorf("no jail named %s", name)
 	}
 	return j.ID, err
-}
-
-// FindJail returns the jail with this name. A live one takes precedence over dying ones,
-// of which there can be several.
-func FindJail(all []bsdsys.Jail, name string) (found bsdsys.Jail, ok bool) {
-	for _, j := range all {
-		if j.Name != name {
-			continue
-		}
-		found, ok = j, true
-		if !j.Dying {
-			break
-		}
-	}
-	return found, ok
 }
 
 // unmount unmounts without force, so processes do not lose open files. The error names the

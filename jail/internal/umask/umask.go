@@ -4,7 +4,7 @@
 //
 // ocijail ignores process.user.umask, and sets 077 just before it executes a command. A wrapper would need
 // a program in every image. So satld traces ocijail up to that call, and makes it call umask(2) again. The
-// command itself is not traced, because the kernel would ignore its set-user-ID bit.
+// kernel ignores the set-ID bits of a traced command, so tracing ends before that, except for the target Command.
 //
 // If the host forbids tracing, commands still run, and a warning is logged. On Linux, nothing is traced.
 package umask
