@@ -53,7 +53,7 @@ type port struct {
 }
 
 type bsdJail struct {
-	lo0           bool
+	lo0, dying    bool
 	route, route6 string
 }
 
@@ -76,7 +76,7 @@ func (b *bsd) run(ctx context.Context, c command.Command) (string, error) {
 		return "", err
 	}
 	args := c.Argv
-	reads := slices.Contains([]string{"sysctl", "netstat"}, args[0]) || len(args) == 2 || args[1] == "-an" || args[2] == "get" || args[len(args)-1] == "addr" || args[len(args)-1] == "lo0" || len(args) == 4 && args[1] == "-j"
+	reads := slices.Contains([]string{"sysctl", "netstat", "jls"}, args[0]) || len(args) == 2 || args[1] == "-an" || args[2] == "get" || args[len(args)-1] == "addr" || args[len(args)-1] == "lo0" || len(args) == 4 && args[1] == "-j"
 	if b.dieAfter > 0 && len(b.calls) >= b.dieAfter {
 		return "", errKilled
 	}
@@ -109,6 +109,11 @@ func (b *bsd) do(args []string, stdin string) (out, said string) {
 	switch tool, args := args[0], args[1:]; tool {
 	case "arp":
 		return b.arp(args, stdin)
+	case "jls":
+		for name, j := range b.jails {
+			out += fmt.Sprintf("1 %s %t /\n", name, j.dying)
+		}
+		return out, ""
 	case "ndp":
 		return b.ndp(args, stdin), ""
 	case "sysctl":

@@ -129,6 +129,24 @@ func (c *containers) vacate(ctx context.Context, addr netip.Addr, ended bool) er
 	})
 }
 
+// vacateNetwork frees the addresses that ended containers still hold in a network.
+func (c *containers) vacateNetwork(ctx context.Context, networkID string) error {
+	for id, at := range c.file.get().Leases {
+		i := slices.IndexFunc(at, func(a Attachment) bool { return a.NetworkID == networkID })
+		if i < 0 {
+			continue
+		}
+		addr := at[i].Addr.Addr()
+		if err := c.vacate(ctx, addr, false); err != nil {
+			return fmt.Errorf("disconnect container %s if it has ended: %w", id, err)
+		}
+		if _, _, held := c.file.get().holder(addr); held {
+			c.locks.Lock(id)() // Detach may have removed its link, but not yet its lease
+		}
+	}
+	return nil
+}
+
 // Attach gives a container a network namespace with one interface for each
 // place, including addresses and routes. It returns the namespace's path, which
 // is always the same, or "" on FreeBSD, where the container's jail has the

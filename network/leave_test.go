@@ -166,3 +166,34 @@ func TestIfconfigLeave(t *testing.T) {
 		t.Errorf("the link still exists: %+v", left)
 	}
 }
+
+// `docker compose down` removes a network right after its containers, whose jails can take a minute to die.
+func TestRemoveNetworkOfDyingJail(t *testing.T) {
+	b, ctx := newBSD(), t.Context()
+	m := mustBSD(t, b, t.TempDir())
+	if _, err := m.Ensure(ctx, Network{ID: "back", Name: "back"}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := m.Lease(ctx, "cid", Anywhere("back")); err != nil {
+		t.Fatal(err)
+	}
+	if err := m.Remove(ctx, "back"); !errdefs.IsConflict(err) {
+		t.Fatalf("with a container that is about to start: %v", err)
+	}
+	b.jails["cid"] = &bsdJail{}
+	if _, _, err := m.Attach(ctx, "cid", Anywhere("back")); err != nil {
+		t.Fatal(err)
+	}
+	outer := m.mark.veth("cid", "eth0")
+	if err := m.Remove(ctx, "back"); !errdefs.IsConflict(err) || !b.link("", outer).up {
+		t.Fatalf("with a running container: %v, link %+v", err, b.link("", outer))
+	}
+	b.jails["cid"].dying = true
+	if err := m.Remove(ctx, "back"); err != nil {
+		t.Fatalf("with a dying jail: %v", err)
+	}
+	b.remove("cid")
+	if err := m.Detach(ctx, "cid"); err != nil || b.link("", outer) != nil {
+		t.Errorf("after the jail has died: %v, link %+v", err, b.link("", outer))
+	}
+}

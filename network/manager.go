@@ -61,7 +61,7 @@ const defaultNetnsDir = "/var/run/netns"
 // Manager manages the networks of this node and the containers in them. Use
 // Open to create one.
 type Manager struct {
-	*bridges    // Ensure, Remove, Get, List
+	*bridges    // Ensure, Get, List
 	*containers // Lease, Attach, Attachments, Detach, Sweep
 	*tunnels    // SetPeers, SetEncryptedPeers
 	*takeover   // Take
@@ -168,6 +168,17 @@ func (m *Manager) start(ctx context.Context, cfg Config) error {
 
 // Pools returns the node's address ranges.
 func (m *Manager) Pools() Pools { return m.pools }
+
+// Remove deletes a network, if it exists. It returns ErrConflict while containers are attached. Dying jails count
+// only in an overlay network, for whose bridge no user waits.
+func (m *Manager) Remove(ctx context.Context, id string) error {
+	if n, known := m.Get(id); known && n.VNI == 0 && id != DefaultID {
+		if err := m.vacateNetwork(ctx, id); err != nil {
+			return err
+		}
+	}
+	return m.bridges.Remove(ctx, id)
+}
 
 // Repair undoes changes of other programs to the bridges of all networks and to
 // the links of attached containers. A deleted link is created again with the

@@ -61,6 +61,9 @@ func (l *ifconfigLinks) faults(ctx context.Context, nets []Network, wires map[st
 // attached reports whether a jail exists and was given links: attach starts by
 // bringing up its lo0.
 func (l *ifconfigLinks) attached(ctx context.Context, jail string) bool {
+	if lives, err := l.lives(ctx, jail); err == nil && !lives { // saves a process for each container that is starting
+		return false
+	}
 	out, err := l.inJail(ctx, jail, "ifconfig", "lo0") // fails if the jail does not exist or is dying
 	return err == nil && strings.Contains(out, "<UP,")
 }

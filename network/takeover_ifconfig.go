@@ -52,11 +52,23 @@ func (l *ifconfigLinks) pin(bridge string, to Attachment, entries []neighbour) e
 
 // vacate implements links. A dying jail keeps its interface for up to a minute, or longer.
 func (l *ifconfigLinks) vacate(ctx context.Context, jail string, w wire, ended bool) (bool, error) {
-	if !ended && l.attached(ctx, jail) {
-		return false, nil
+	outer := l.mark.pair(jail, w).outer
+	if !ended {
+		if _, linked, err := l.exists(ctx, outer); err != nil || !linked { // it may be about to start
+			return false, err
+		}
+		if lives, err := l.lives(ctx, jail); err != nil || lives {
+			return false, err
+		}
 	}
-	if err := l.change(ctx, bsdsys.Set(l.mark.pair(jail, w).outer, bsdsys.Setting{Op: bsdsys.Down})); err != nil && !errors.Is(err, bsdsys.ErrNoInterface) {
+	if err := l.change(ctx, bsdsys.Set(outer, bsdsys.Setting{Op: bsdsys.Down})); err != nil && !errors.Is(err, bsdsys.ErrNoInterface) {
 		return false, err
 	}
 	return true, nil
+}
+
+// lives reports whether a jail exists and is not dying.
+func (l *ifconfigLinks) lives(ctx context.Context, jail string) (bool, error) {
+	j, found, err := bsdsys.FindJail(ctx, l.kernel, jail)
+	return found && !j.Dying, err
 }
