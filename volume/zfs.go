@@ -34,6 +34,8 @@ const (
 	volumesSet = "volumes"
 	// snapshotRoom is the length that is reserved for the names of snapshots.
 	snapshotRoom = 40
+	// hiddenSnapshots is a property of all volumes, because a database wants an empty directory.
+	hiddenSnapshots = "snapdir=hidden"
 )
 
 func newDatasets(root, state string, run command.Runner) datasets {
@@ -93,11 +95,6 @@ func (d datasets) claim(ctx context.Context, path string) (name string, exists b
 	return name, exists, err
 }
 
-// newOptions are the options of zfs(8) for the dataset of a new volume.
-func newOptions(path string) []string {
-	return []string{"-o", "mountpoint=" + path, "-o", "snapdir=hidden"} // a database wants an empty directory
-}
-
 // create draws on the reserve of a full pool, because each task gets new anonymous volumes.
 func (d datasets) create(ctx context.Context, path string) error {
 	return d.WithRoom(ctx, func() error { return d.createDataset(ctx, path) })
@@ -111,7 +108,7 @@ func (d datasets) createDataset(ctx context.Context, path string) error {
 	if exists {
 		return d.mount(ctx, path)
 	}
-	_, err = d.Call(ctx, append(append([]string{"create"}, newOptions(path)...), name)...)
+	_, err = d.Call(ctx, "create", "-o", "mountpoint="+path, "-o", hiddenSnapshots, name)
 	return err
 }
 

@@ -73,7 +73,7 @@ func (d datasets) receive(ctx context.Context, path string, r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	args := append([]string{"receive", "-u"}, newOptions(path)...)
+	args := []string{"receive", "-u", "-o", hiddenSnapshots}
 	if base != "" {
 		args = []string{"receive", "-u", "-F"}
 		err = d.destroyNewer(ctx, name, base)
@@ -84,6 +84,17 @@ func (d datasets) receive(ctx context.Context, path string, r io.Reader) error {
 		return err
 	}
 	if _, err := d.Stream(ctx, command.Command{Input: in, Timeout: command.NoTimeout}, append(args, name+"@"+snapshot)...); err != nil {
+		return err
+	}
+	if base == "" {
+		return d.place(ctx, name, path)
+	}
+	return d.mount(ctx, path)
+}
+
+// place mounts a received dataset at path. In a jail, zfs-receive(8) refuses to set the mount point.
+func (d datasets) place(ctx context.Context, name, path string) error {
+	if _, err := d.Call(ctx, "set", "mountpoint="+path, name); err != nil {
 		return err
 	}
 	return d.mount(ctx, path)
@@ -135,7 +146,11 @@ func (d datasets) clone(ctx context.Context, path, name, to string) error {
 	if err != nil {
 		return err
 	}
-	if !exists {
+	if exists { // from an interrupted call
+		if err := d.place(ctx, target, to); err != nil {
+			return err
+		}
+	} else {
 		r, w := io.Pipe()
 		defer r.Close()
 		sent := make(chan error, 1)
