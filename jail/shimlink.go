@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"satld/internal/host/priority"
 	"satld/internal/util/loop"
 	"satld/jail/shim"
 )
@@ -168,6 +169,9 @@ func (l *shimLink) spawn(ctx context.Context) error {
 		return err
 	}
 	go func() { _ = cmd.Wait() }() // reaps it if it ends before the daemon
+	if err := priority.Restore(cmd.Process.Pid); err != nil {
+		slog.Warn("cannot raise the priority of the shim", "err", err)
+	}
 	stop := context.AfterFunc(ctx, func() { _ = r.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
 	answer, err := io.ReadAll(r)

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -143,6 +144,8 @@ func run(ctx context.Context, c Command) (string, error) {
 	if err == nil {
 		if !c.Urgent {
 			defer priority.Tool(ctx, cmd.Process)()
+		} else if err := priority.Restore(cmd.Process.Pid); err != nil {
+			slog.Warn("cannot raise the priority of a tool", "tool", c.Argv[0], "err", err)
 		}
 		done := make(chan error, 1)
 		go func() { done <- cmd.Wait() }()

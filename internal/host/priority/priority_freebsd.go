@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"strconv"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 )
@@ -17,6 +18,7 @@ import (
 const (
 	highest    = -20
 	belowSatld = 10
+	lowest     = 20
 )
 
 // Raise gives this process and its future children the highest ordinary priority, unless the operator has chosen another.
@@ -24,8 +26,11 @@ func Raise() error {
 	if ownNice() != 0 {
 		return nil
 	}
-	return os.NewSyscallError("setpriority", unix.Setpriority(unix.PRIO_PROCESS, 0, highest))
+	return setNice(0, highest)
 }
+
+// Restore gives the usual priority of satld to a child, which may have inherited a low one. See Govern.
+func Restore(pid int) error { return setNice(pid, usualNice()) }
 
 // Lower gives the priority of tasks to a child, which must not have forked yet.
 func Lower(pid int) error { return setNice(pid, taskNice()) }
@@ -35,8 +40,8 @@ var toolTurns = make(turns, 1)
 // Tool gives the priority of tasks to a tool that has just started, except during its turns and near the deadline of ctx.
 // Call ended when it has ended.
 func Tool(ctx context.Context, p *os.Process) (ended func()) {
-	high, low := ownNice(), taskNice()
-	if high == low {
+	low := taskNice()
+	if low == usualNice() {
 		return func() {}
 	}
 	set := func(nice int) {
@@ -49,7 +54,8 @@ func Tool(ctx context.Context, p *os.Process) (ended func()) {
 	}
 	set(low)
 	ctx, cancel := context.WithCancel(ctx)
-	go toolTurns.pace(ctx, func() { set(high) }, func() { set(low) })
+	raise := func() { set(min(ownNice(), 0)) } // less high while Govern has lowered satld
+	go toolTurns.pace(ctx, raise, func() { set(low) })
 	return cancel
 }
 
@@ -61,9 +67,9 @@ func setNice(pid, nice int) error {
 	return os.NewSyscallError("setpriority", err)
 }
 
-// Lowered returns a command line that runs argv with the priority of tasks.
+// Lowered returns a command line that runs argv with at most the priority of tasks.
 func Lowered(argv []string) []string {
-	increment := taskNice() - ownNice()
+	increment := taskNice() - usualNice()
 	if increment == 0 {
 		return argv
 	}
@@ -71,10 +77,20 @@ func Lowered(argv []string) []string {
 }
 
 func taskNice() int {
-	if own := ownNice(); own != highest { // the operator's choice
-		return max(own, 0)
+	if usualNice() != highest { // the operator's choice
+		return max(usualNice(), 0)
 	}
 	return belowSatld
+}
+
+// governed is the value that this process had before Govern, or nil.
+var governed atomic.Pointer[int]
+
+func usualNice() int {
+	if nice := governed.Load(); nice != nil {
+		return *nice
+	}
+	return ownNice()
 }
 
 func ownNice() int {

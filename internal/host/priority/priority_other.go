@@ -6,11 +6,18 @@ package priority
 
 import (
 	"context"
+	"log/slog"
 	"os"
 )
 
 // Raise does nothing here.
 func Raise() error { return nil }
+
+// Govern does nothing here.
+func Govern(context.Context, *slog.Logger) {}
+
+// Restore does nothing here.
+func Restore(int) error { return nil }
 
 // Lower does nothing here.
 func Lower(int) error { return nil }

@@ -44,7 +44,7 @@ func TestOnlySatldIsProtected(t *testing.T) {
 					fields = strings.Fields(line)
 				}
 			}
-			return fields != nil
+			return fields != nil && fields[1] != "20" // a busy satld has stepped down
 		})
 		flags, err := strconv.ParseUint(fields[0], 16, 64)
 		jailtest.Must(t, err)
