@@ -16,14 +16,17 @@ import (
 // setInJail attaches this process to a jail, which it cannot leave again, and sets a numeric
 // sysctl there, like `sysctl NAME=NUMBER`.
 func setInJail(jid int, setting string) error {
+	runtime.LockOSThread() // other threads see the new jail slightly later
+	if _, _, errno := unix.Syscall(unix.SYS_JAIL_ATTACH, uintptr(jid), 0, 0); errno != 0 {
+		return fmt.Errorf("attach to jail %d: %w", jid, errno)
+	}
+	if setting == "" {
+		return bsdsys.TuneStack()
+	}
 	name, text, _ := strings.Cut(setting, "=")
 	n, err := strconv.ParseInt(text, 10, 32)
 	if err != nil {
 		return fmt.Errorf("set sysctl %q: not NAME=NUMBER", setting)
-	}
-	runtime.LockOSThread() // other threads see the new jail slightly later
-	if _, _, errno := unix.Syscall(unix.SYS_JAIL_ATTACH, uintptr(jid), 0, 0); errno != 0 {
-		return fmt.Errorf("attach to jail %d: %w", jid, errno)
 	}
 	return bsdsys.SetNumber(name, int32(n))
 }

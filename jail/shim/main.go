@@ -25,7 +25,7 @@ import (
 // it listens, or else the error.
 const ReadyEnv = "SATL_SHIM_READY_FD"
 
-// With InJailFlag and SetFlag the command enters a jail, sets a sysctl(3) there, and
+// With InJailFlag the command enters a jail, tunes its network stack or sets the sysctl(3) of SetFlag, and
 // ends. This needs a separate process, because a process cannot leave a jail.
 const (
 	InJailFlag = "--in-jail"

@@ -70,13 +70,6 @@ func FindJail(ctx context.Context, k Kernel, name string) (jail Jail, found bool
 	return jail, found, err
 }
 
-// A jail with its own network stack cannot die while it has connections in TIME_WAIT. The sysctl
-// SegmentLifetime with the value JailSegmentLifetime shortens that from 60 s to 4 s.
-const (
-	SegmentLifetime     = "net.inet.tcp.msl"
-	JailSegmentLifetime = 2000
-)
-
 // Mount is a mounted file system.
 type Mount struct {
 	From string // device, dataset or directory

@@ -23,8 +23,8 @@ func setOptions(fd, _ int, addr netip.Addr) error {
 	return err
 }
 
-// JailMain enters the jail with the given number, which a process cannot leave again. It shortens
-// TIME_WAIT, opens sockets there, and sends them over its standard input.
+// JailMain enters the jail with the given number, which a process cannot leave again. It tunes
+// the network stack, opens sockets there, and sends them over its standard input.
 //
 // The sockets belong to a child jail that has only Addr. The kernel then lets the container's own
 // servers bind 0.0.0.0:53, whatever their user and options (in_pcblookup_local in
@@ -44,7 +44,7 @@ func JailMain(args []string) error {
 	if err := bsdsys.EnterJail(jid); err != nil {
 		return err
 	}
-	if err := bsdsys.SetNumber(bsdsys.SegmentLifetime, bsdsys.JailSegmentLifetime); err != nil {
+	if err := bsdsys.TuneStack(); err != nil {
 		return err
 	}
 	if err := bsdsys.AddToLoopback(Addr); err != nil {

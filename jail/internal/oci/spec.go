@@ -58,7 +58,7 @@ type Spec struct {
 	ShmSize                    int64 // bytes of /dev/shm; 0 is the default (64 MiB)
 	OOMScoreAdj                int
 	Annotations                map[string]string
-	// GetsResolver says that package resolver will enter the jail. It then also shortens TIME_WAIT, which saves a process.
+	// GetsResolver says that package resolver will enter the jail. It then also tunes its network stack, which saves a process.
 	GetsResolver bool
 	// OS is the image's operating system: "freebsd", "linux", or "" for the host's.
 	OS string

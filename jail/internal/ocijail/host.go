@@ -189,18 +189,18 @@ func (h *freebsdHost) Created(ctx context.Context, spec oci.Spec) error {
 	if !ok || j.Dying {
 		return fmt.Errorf("jail %s disappeared after its creation", spec.ID)
 	}
-	if err := h.shortenTimeWait(ctx, j.ID); err != nil {
-		h.log.Warn("cannot shorten TIME_WAIT in jail; its removal may take a minute", "task_id", spec.TaskID, "jail", spec.ID, "err", err)
+	if err := h.tuneStack(ctx, j.ID); err != nil {
+		h.log.Warn("cannot tune network stack of jail; only root can use ports below 1024, and its removal may take a minute", "task_id", spec.TaskID, "jail", spec.ID, "err", err)
 	}
 	return nil
 }
 
-// shortenTimeWait sets bsdsys.SegmentLifetime. satld itself does that from inside the jail, which may have no sysctl(8).
-func (h *freebsdHost) shortenTimeWait(ctx context.Context, jid int) error {
+// tuneStack runs bsdsys.TuneStack. satld itself does that from inside the jail, which may have no sysctl(8).
+func (h *freebsdHost) tuneStack(ctx context.Context, jid int) error {
 	if runtime.GOOS != "freebsd" { // the fake jails of tests have no network stack
 		return nil
 	}
-	_, err := h.tool(ctx, append(slices.Clone(h.self), shim.InJailFlag, strconv.Itoa(jid), shim.SetFlag, fmt.Sprint(bsdsys.SegmentLifetime, "=", bsdsys.JailSegmentLifetime))...)
+	_, err := h.tool(ctx, append(slices.Clone(h.self), shim.InJailFlag, strconv.Itoa(jid))...)
 	return err
 }
 
