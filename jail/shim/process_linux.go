@@ -198,3 +198,6 @@ func (c *container) oomKills() oom.Kills {
 func reapAny(ws *syscall.WaitStatus) (pid int, err error) {
 	return syscall.Wait4(-1, ws, syscall.WNOHANG, nil)
 }
+
+// resumeSuspended does nothing, because Linux ignores Ctrl-Z for the leader of a session.
+func (*reaper) resumeSuspended() {}

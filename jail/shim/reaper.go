@@ -27,6 +27,7 @@ func newReaper() *reaper {
 func (r *reaper) run(children <-chan os.Signal) {
 	for range children {
 		r.reap()
+		r.resumeSuspended()
 	}
 }
 
