@@ -16,7 +16,6 @@ import (
 
 	"satld/internal/host/bsdsys"
 	"satld/internal/host/mounttable"
-	"satld/jail/internal/ocijail"
 	"satld/jail/shim"
 	"satld/test/fakefreebsd/toolkernel"
 )
@@ -44,11 +43,10 @@ func (n *node) mounted(s Spec) []string {
 // jailed reports whether a jail with this name exists, and whether it is dying.
 func (n *node) jailed(name string) (there, dying bool) {
 	n.t.Helper()
-	all, err := bsdsys.Host.Jails(context.Background())
+	p, ok, err := bsdsys.FindJail(context.Background(), bsdsys.Host, name)
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	p, ok := ocijail.FindJail(all, name)
 	return ok, p.Dying
 }
 

@@ -18,7 +18,6 @@ import (
 
 	"satld/internal/host/bsdsys"
 	"satld/internal/host/command"
-	"satld/jail/internal/ocijail"
 )
 
 func cleanMain() { cleanRoot() }
@@ -85,11 +84,10 @@ func (n *node) spec(script string) Spec {
 func (n *node) processes(id string) (names []string, zombies int) {
 	n.t.Helper()
 	ctx := context.Background()
-	all, err := bsdsys.Host.Jails(ctx)
+	p, ok, err := bsdsys.FindJail(ctx, bsdsys.Host, id)
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	p, ok := ocijail.FindJail(all, id)
 	if !ok {
 		return nil, 0
 	}
@@ -125,12 +123,8 @@ func (n *node) gone(id string) {
 func (n *node) checkLeftovers() {
 	ctx := context.Background()
 	eventually(n.t, "the end of all jails", func() bool {
-		all, err := bsdsys.Host.Jails(ctx)
-		if err != nil {
-			n.t.Fatal(err)
-		}
 		for _, id := range n.ids {
-			if _, ok := ocijail.FindJail(all, id); ok {
+			if there, _ := n.jailed(id); there {
 				return false
 			}
 		}

@@ -12,7 +12,6 @@ import (
 	"github.com/containerd/errdefs"
 
 	"satld/internal/host/bsdsys"
-	"satld/jail/internal/ocijail"
 )
 
 // A jail that keeps forking writes nothing while it is paused, and the next daemon can resume it.
@@ -37,11 +36,10 @@ func TestJailPause(t *testing.T) {
 	if _, _, _, err := n.probe(s.ID, patience, "true"); !errdefs.IsConflict(err) {
 		t.Errorf("probe while paused: %v", err)
 	}
-	jails, err := bsdsys.Host.Jails(t.Context())
+	j, _, err := bsdsys.FindJail(t.Context(), bsdsys.Host, s.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
-	j, _ := ocijail.FindJail(jails, s.ID)
 	if pids, err := bsdsys.Host.Unstopped(t.Context(), j.ID); len(pids) > 0 || err != nil || written() != before {
 		t.Errorf("while it is paused, %v run and write %d bytes: %v", pids, written()-before, err)
 	}
