@@ -105,7 +105,7 @@ func (j *journal) linkReboots(o observation) {
 }
 
 // rebootProblems are the problems that a service has merely because its node shuts down or boots.
-var rebootProblems = []satl.ProblemKind{"", satl.NodeLost, satl.Placement, satl.Constraint, satl.Waiting, satl.RequiredDown}
+var rebootProblems = []satl.ProblemKind{"", satl.NodeLost, satl.Placement, satl.Constraint, satl.Waiting, satl.RequiredDown, satl.Overdue}
 
 // rebootRecovery is how long after its node's return a service may need to start, in the order of its dependencies.
 const rebootRecovery = 5 * time.Minute

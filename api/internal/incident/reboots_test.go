@@ -39,7 +39,9 @@ func TestCleanRebootIsOneIncident(t *testing.T) {
 	for _, stopSeen := range []bool{true, false} {
 		r := newRig(t)
 		r.reboot(stopSeen)
-		r.pass(20 * time.Second)
+		r.pass(10 * time.Second)
+		r.set(satl.Down, 0, &satl.Problem{Kind: satl.Overdue, Cause: "no task serves yet: the new one is still starting"})
+		r.pass(10 * time.Second)
 		r.set(satl.Healthy, 1, nil)
 		r.pass(time.Hour)
 		r.expect("0s+2m30s node n2 was down for a reboot: web was down (2m25s): the cluster had no leader (2m0s)")
