@@ -14,7 +14,7 @@ import (
 )
 
 // setInJail attaches this process to a jail, which it cannot leave again, and sets a numeric
-// sysctl there, like `sysctl NAME=NUMBER`.
+// sysctl there, like `sysctl NAME=NUMBER`. Without a setting, it tunes the network stack.
 func setInJail(jid int, setting string) error {
 	runtime.LockOSThread() // other threads see the new jail slightly later
 	if _, _, errno := unix.Syscall(unix.SYS_JAIL_ATTACH, uintptr(jid), 0, 0); errno != 0 {

@@ -66,6 +66,7 @@ func New(ctx context.Context, dir oci.StateDir, memoryDir, path string, self []s
 		release: newOcijailRelease(ctx, path, runTool),
 		self:    self,
 	}
+	wakeInit()
 	if err := reap.Become(); err != nil { // of the processes that probes leave behind
 		return oci.System{}, err
 	}
