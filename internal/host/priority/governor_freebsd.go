@@ -52,7 +52,7 @@ type watchdog struct {
 }
 
 func stepDown() (lease, error) {
-	cmd := exec.Command("/bin/sh", "-c", fmt.Sprintf(watchdogScript, usualNice()))
+	cmd := exec.Command("/bin/sh", "-c", fmt.Sprintf(watchdogScript, usualNice())) //nolint:gosec // only a number varies
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	input, err := cmd.StdinPipe()
 	if err == nil {

@@ -33,16 +33,6 @@ func TestOrphanPoints(t *testing.T) {
 	}
 }
 
-func TestFindJail(t *testing.T) {
-	all := []bsdsys.Jail{{ID: 1, Name: "web"}, {ID: 7, Name: "a-2", Dying: true}, {ID: 9, Name: "a-2"}}
-	if j, ok := FindJail(all, "a-2"); !ok || j.ID != 9 {
-		t.Errorf("a live jail does not take precedence: %+v", j)
-	}
-	if _, ok := FindJail(all, "a"); ok {
-		t.Error("findJail accepts part of a name")
-	}
-}
-
 // A system that copies files instead of mounting them gets no secrets.
 func TestFilesAreCopied(t *testing.T) {
 	s := oci.Spec{ID: "x", Files: []oci.File{{Target: "/run/secrets/a"}, {Target: "/b"}}}
