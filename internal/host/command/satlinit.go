@@ -14,7 +14,7 @@ func FindSatlInit(self string) string {
 			bin = path
 		}
 		path := filepath.Join(filepath.Dir(bin), "satl-init")
-		if st, err := os.Stat(path); err == nil && st.Mode().IsRegular() {
+		if st, err := os.Stat(path); err == nil && st.Mode().IsRegular() { //nolint:gosec // the path of this program
 			return path
 		}
 	}
