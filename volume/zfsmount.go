@@ -32,7 +32,7 @@ func (d datasets) mount(ctx context.Context, path string) error {
 		return err
 	}
 	if !found.Mounted {
-		if err := d.Mount(ctx, name, path); err != nil {
+		if err := d.mountAt(ctx, name, path); err != nil {
 			return err
 		}
 	}
@@ -40,6 +40,28 @@ func (d datasets) mount(ctx context.Context, path string) error {
 		return err
 	}
 	return notVisible(name, path)
+}
+
+// mountAt mounts a dataset. One whose receive was interrupted has no mount point yet.
+func (d datasets) mountAt(ctx context.Context, name, path string) error {
+	point, err := d.Get(ctx, name, "mountpoint")
+	if err != nil {
+		return err
+	}
+	if point[0] == "none" {
+		if err := d.setMountPoint(ctx, name, path); err != nil {
+			return err
+		}
+		if _, shown, err := d.shown(ctx, path); err != nil || shown == name { // zfs(8) may have mounted it
+			return err
+		}
+	}
+	return d.Mount(ctx, name, path)
+}
+
+func (d datasets) setMountPoint(ctx context.Context, name, path string) error {
+	_, err := d.Call(ctx, "set", "mountpoint="+path, name)
+	return err
 }
 
 func (d datasets) check(ctx context.Context, path string) error {

@@ -73,7 +73,7 @@ func (d datasets) receive(ctx context.Context, path string, r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	args := []string{"receive", "-u", "-o", hiddenSnapshots}
+	args := []string{"receive", "-u", "-o", hiddenSnapshots} // in a jail, it refuses to set the mount point
 	if base != "" {
 		args = []string{"receive", "-u", "-F"}
 		err = d.destroyNewer(ctx, name, base)
@@ -87,15 +87,9 @@ func (d datasets) receive(ctx context.Context, path string, r io.Reader) error {
 		return err
 	}
 	if base == "" {
-		return d.place(ctx, name, path)
-	}
-	return d.mount(ctx, path)
-}
-
-// place mounts a received dataset at path. In a jail, zfs-receive(8) refuses to set the mount point.
-func (d datasets) place(ctx context.Context, name, path string) error {
-	if _, err := d.Call(ctx, "set", "mountpoint="+path, name); err != nil {
-		return err
+		if err := d.setMountPoint(ctx, name, path); err != nil {
+			return err
+		}
 	}
 	return d.mount(ctx, path)
 }
@@ -146,11 +140,7 @@ func (d datasets) clone(ctx context.Context, path, name, to string) error {
 	if err != nil {
 		return err
 	}
-	if exists { // from an interrupted call
-		if err := d.place(ctx, target, to); err != nil {
-			return err
-		}
-	} else {
+	if !exists {
 		r, w := io.Pipe()
 		defer r.Close()
 		sent := make(chan error, 1)
