@@ -49,6 +49,7 @@ func (d datasets) mountAt(ctx context.Context, name, path string) error {
 		return err
 	}
 	if point[0] == "none" {
+		slog.Warn("the dataset of a volume has no mount point: setting it", "dataset", name, "path", path)
 		if err := d.setMountPoint(ctx, name, path); err != nil {
 			return err
 		}

@@ -87,8 +87,19 @@ func killCommand(pid int) { reap.KillTree(pid) }
 
 // reapAny reaps a child that has ended, or returns 0. Unlike wait4(2), it leaves the stops of traced children to package umask.
 func reapAny(ws *syscall.WaitStatus) (pid int, err error) {
-	const pAll, wExited = 7, 16                                                                                    // sys/wait.h
-	n, _, errno := unix.Syscall6(unix.SYS_WAIT6, pAll, 0, uintptr(unsafe.Pointer(ws)), wExited|unix.WNOHANG, 0, 0) //nolint:gosec // the kernel writes an int
+	return pollChildren(pAll, 0, ws, wExited)
+}
+
+// Constants of sys/wait.h.
+const (
+	pPid, pAll = 0, 7
+	wExited    = 16
+)
+
+// pollChildren calls wait6(2), and returns 0 instead of waiting.
+func pollChildren(idType, id int, ws *syscall.WaitStatus, options uintptr) (pid int, err error) {
+	//nolint:gosec // the kernel writes an int
+	n, _, errno := unix.Syscall6(unix.SYS_WAIT6, uintptr(idType), uintptr(id), uintptr(unsafe.Pointer(ws)), options|unix.WNOHANG, 0, 0)
 	if errno != 0 {
 		return 0, errno
 	}

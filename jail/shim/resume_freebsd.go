@@ -5,14 +5,12 @@ package shim
 import (
 	"log/slog"
 	"syscall"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
 // resumeSuspended continues the children that Ctrl-Z has stopped, because no shell would.
 func (r *reaper) resumeSuspended() {
-	const pPid, pAll = 0, 7 // sys/wait.h
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if first := stopSignal(pAll, 0); first == 0 || first == syscall.SIGTRAP { // a traced child causes another SIGCHLD soon
@@ -31,9 +29,7 @@ func (r *reaper) resumeSuspended() {
 // stopSignal returns the signal that has stopped a child, or 0. It leaves the report for others to wait for.
 func stopSignal(idType, id int) syscall.Signal {
 	var ws syscall.WaitStatus
-	//nolint:gosec // the kernel writes an int
-	pid, _, errno := unix.Syscall6(unix.SYS_WAIT6, uintptr(idType), uintptr(id), uintptr(unsafe.Pointer(&ws)), unix.WSTOPPED|unix.WNOWAIT|unix.WNOHANG, 0, 0)
-	if errno != 0 || pid == 0 {
+	if pid, err := pollChildren(idType, id, &ws, unix.WSTOPPED|unix.WNOWAIT); err != nil || pid == 0 {
 		return 0
 	}
 	return syscall.Signal(ws >> 8) // StopSignal hides SIGSTOP
