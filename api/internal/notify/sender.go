@@ -90,7 +90,7 @@ func (s *sender) configure(set settings) {
 		return
 	}
 	s.leading, s.watching = desk{}, desk{}
-	if s.own.Open != nil || s.own.Pending != nil {
+	if len(s.own.Open) > 0 || s.own.Pending != nil {
 		s.keep(ledger{})
 	}
 	s.update(func(state *State) {
@@ -200,7 +200,7 @@ func (s *sender) watchLeader(ctx context.Context, missing error) {
 		s.keep(s.own.ledger)
 	}
 	s.watching.observe(s.own.ledger, leaderView(s.NodeName, missing), s.hook.After, time.Now())
-	if next, changed := s.plan(&s.watching, s.own.ledger); changed && (s.own.Open != nil || s.speaksForManagers(ctx)) {
+	if next, changed := s.plan(&s.watching, s.own.ledger); changed && (len(s.own.Open) > 0 || s.speaksForManagers(ctx)) {
 		s.keep(next)
 	}
 	s.update(func(state *State) { state.Watching, state.Incidents = true, s.own.keys() })
