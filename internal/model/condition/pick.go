@@ -42,6 +42,7 @@ func Pick(tasks []Candidate) []Choice {
 		choices[i] = Choice{Standing: t.Standing, Reason: t.ownReason(), Address: t.Stop}
 	}
 	keepBest(tasks, choices)
+	preferBusy(choices)
 	eject(tasks, choices)
 	avoidUnhealthyApps(tasks, choices)
 	moveClients(choices)
@@ -202,6 +203,18 @@ func (t Candidate) reasonBeside(best Candidate, covered, pools int) Reason {
 	return t.Reach.reason()
 }
 
+// preferBusy leaves out the unhealthy tasks that only turn probes away, if another one passes late.
+func preferBusy(choices []Choice) {
+	if !slices.ContainsFunc(choices, func(c Choice) bool { return c.FailsOpen() && c.Load == Busy && c.Reach.distance() == near }) {
+		return
+	}
+	for i, c := range choices {
+		if c.FailsOpen() && c.Load == Shedding {
+			choices[i].Reason = ReasonUnhealthy
+		}
+	}
+}
+
 // eject leaves out the tasks that fail their checks, and then those in their penalty time. It keeps at least
 // half of the tasks, and all if all fail alike, because the rest would only get more load.
 func eject(tasks []Candidate, choices []Choice) {
@@ -214,11 +227,12 @@ func eject(tasks []Candidate, choices []Choice) {
 	// Without a calm task, the service needs all that work. Envoy calls that its panic threshold.
 	worse := slices.DeleteFunc(checked, func(i int) bool { return tasks[i].Checks == ChecksPass || !hasCalm && tasks[i].works() })
 	if len(worse) == left {
-		// A spike may have just begun. A broken task gives way to those that are only in doubt.
-		worse = slices.DeleteFunc(worse, func(i int) bool { return tasks[i].Load != Calm })
-	}
-	if len(worse) == left {
-		return
+		// A spike may have just begun. Those that it explains best stay.
+		most := 0
+		for _, i := range worse {
+			most = max(most, tasks[i].doubt())
+		}
+		worse = slices.DeleteFunc(worse, func(i int) bool { return tasks[i].doubt() == most })
 	}
 	slices.SortFunc(worse, func(i, j int) int {
 		return cmp.Or(cmp.Compare(tasks[j].Checks, tasks[i].Checks), cmp.Compare(tasks[i].doubt(), tasks[j].doubt()), cmp.Compare(tasks[i].ID, tasks[j].ID))
@@ -236,12 +250,16 @@ func eject(tasks []Candidate, choices []Choice) {
 	}
 }
 
-// doubt orders failing tasks: those whose failures no load can explain come first.
+// doubt orders failing tasks: those whose failures no load can explain come first, and then those that only turn probes away.
 func (s Standing) doubt() int {
-	if s.Load == Calm {
+	switch s.Load {
+	case Calm:
 		return 0
+	case Shedding:
+		return 1
+	default:
+		return 2
 	}
-	return 1
 }
 
 // works reports whether a task passes, even if late or in its penalty time.
@@ -313,7 +331,7 @@ func moveClients(choices []Choice) {
 	}
 }
 
-// fillEmptyPools keeps a task that is only busy or in its penalty time in the pools that have no endpoint.
+// fillEmptyPools keeps a task that may only be busy, or is in its penalty time, in the pools that have no endpoint.
 // That happens while an update changes the service's networks or ports.
 func fillEmptyPools(tasks []Candidate, choices []Choice) {
 	if !slices.ContainsFunc(choices, Choice.resting) {
@@ -332,10 +350,11 @@ func fillEmptyPools(tasks []Candidate, choices []Choice) {
 	}
 }
 
-// resting reports whether a task is left out for its health, although it works.
+// resting reports whether a task is left out for its health, although it may work.
 func (c Choice) resting() bool {
 	forHealth := c.Reason == ReasonEjected || c.Reason == ReasonUnhealthy
-	return forHealth && c.works() && !c.Reach.NoAddress
+	mayWork := c.works() || c.Load == Stalled
+	return forHealth && mayWork && !c.Reach.NoAddress
 }
 
 // picked returns the indexes of the tasks that no rule has left out so far.
