@@ -43,15 +43,20 @@ func (r *run) moveClients(ctx context.Context) {
 	needed := time.Now() // when no other task last had its share
 	done := false        // clients that still connect want this very task
 	queued := false      // it may still work off requests
+	pruned := false      // its unused connections are closed
 	for ok := true; ok; ok = loop.Sleep(ctx, 2*outlier.SampleEvery) {
 		queued = r.mayHaveQueue(queued)
 		switch withdrawn, replaced := r.standing(); {
 		case !replaced:
-			if done, needed = false, time.Now(); withdrawn {
+			if done, pruned, needed = false, false, time.Now(); withdrawn {
 				alone = time.Now()
 			}
 		case queued && time.Since(needed) < load.Patience:
 			// Its clients would overload the others, and never return.
+			if !pruned && r.c.record().Load == condition.Stalled && time.Since(needed) >= traffic.RecoveryGrace {
+				pruned = true
+				r.closeUnused(ctx)
+			}
 		case !done && time.Since(alone) >= traffic.RecoveryGrace:
 			if err := r.closeConnections(ctx); err != nil && ctx.Err() == nil {
 				r.log.with(r.c.record()).Warn("cannot close connections of withdrawn task", "err", err)
@@ -82,10 +87,10 @@ func (r *run) standing() (withdrawn, replaced bool) {
 	return withdrawn, withdrawn && choice.Replaced && !keepsClients(choice, rec)
 }
 
-// keepsClients reports whether a task that is left out is the last one behind a published port or in an overlay
+// keepsClients reports whether a task that is left out works, and is the last one behind a published port or in an overlay
 // network. A bridge does not count, because tasks on other nodes are never in it.
 func keepsClients(choice condition.Choice, rec Record) bool {
-	return slices.ContainsFunc(choice.Keeps, func(p condition.Pool) bool {
+	return choice.Load != condition.Stalled && slices.ContainsFunc(choice.Keeps, func(p condition.Pool) bool {
 		overlay := func(e Endpoint) bool { return e.NetworkID == p.NetworkID && e.Addr.IsValid() }
 		return p.NetworkID == "" || slices.ContainsFunc(rec.Endpoints, overlay)
 	})
@@ -130,6 +135,19 @@ func (r *run) closeConnections(ctx context.Context) error {
 		if err != nil || last || !loop.Sleep(ctx, wait) {
 			return err
 		}
+	}
+}
+
+// closeUnused closes the connections that are no part of the task's load. Their next request would hang with it.
+func (r *run) closeUnused(ctx context.Context) {
+	rec := r.c.record()
+	sample, err := r.probes.sampler.Sockets(ctx, rec.RuntimeID())
+	unused := slices.DeleteFunc(sample.Conns, func(c sockets.Conn) bool { return !r.isClient(r.c, rec, c) || !outlier.Unused(c, load.Patience) })
+	if len(unused) > 0 {
+		err = r.probes.sampler.Drop(ctx, rec.RuntimeID(), unused)
+	}
+	if err != nil && ctx.Err() == nil {
+		r.log.with(rec).Warn("cannot close unused connections of withdrawn task", "err", err)
 	}
 }
 

@@ -70,3 +70,9 @@ func (h history) atRest(withdrawn time.Duration, now time.Time) bool {
 	// A download that began before the withdrawal may continue.
 	return h.Asked < withdrawn || h.Idle >= pause && !h.Tied
 }
+
+// Unused reports whether a connection has carried nothing for a time, and no request is known to wait on it.
+func Unused(c sockets.Conn, d time.Duration) bool {
+	waits := c.Unread > 0 || c.Unsent > 0 || c.Unanswered
+	return c.Idle >= d && !waits
+}
