@@ -20,10 +20,7 @@ import (
 // Plan compares a new deploy with the stack, and puts it in order. It returns the running deploys that this ends.
 func (s *Stack) Plan(d *deploys.Deploy) (superseded []*deploys.Deploy, _ error) {
 	d.State, d.Created, d.Base = satl.DeployRunning, s.now, cmp.Or(s.Current(), &Release{}).Number
-	labels := map[string]map[string]string{}
-	for name, svc := range s.live {
-		labels[name] = svc.Spec.Annotations.Labels
-	}
+	labels := s.labels()
 	for _, it := range d.Items {
 		it.Known, it.Changes = s.Mark(it.Name), !s.has(it)
 		if d.Atomic {
@@ -56,6 +53,15 @@ func (s *Stack) Plan(d *deploys.Deploy) (superseded []*deploys.Deploy, _ error) 
 		s.spareMigrations(d, graph)
 	}
 	return superseded, d.Order(graph, s.enforced, s.takes)
+}
+
+// labels returns those of each service, by its name.
+func (s *Stack) labels() map[string]map[string]string {
+	labels := map[string]map[string]string{}
+	for name, svc := range s.live {
+		labels[name] = svc.Spec.Annotations.Labels
+	}
+	return labels
 }
 
 // has reports whether a service already is as an item wants it.

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -82,12 +83,13 @@ func (s *Stack) PlanUndo(d *deploys.Deploy) (p Rollback, _ error) {
 	}
 	var added []string
 	jobs := s.jobsOfReturning(d)
+	for _, name := range slices.Sorted(maps.Keys(jobs)) {
+		result[name] = jobs[name]
+		s.planReturn(&p, jobs[name], true)
+	}
 	for _, it := range d.Items {
 		switch {
-		case jobs[it.Name] != nil:
-			result[it.Name] = jobs[it.Name]
-			s.planReturn(&p, jobs[it.Name], true)
-		case !it.Applied():
+		case jobs[it.Name] != nil, !it.Applied():
 		case !it.Before.Absent:
 			result[it.Name] = it.Before.Spec.ServiceSpec
 			wasOneOff := s.last(func(r *Release) bool { return r.Number == d.Base && r.Services[it.Name].OneOff }) != nil
@@ -119,21 +121,53 @@ func (s *Stack) jobsOfReturning(d *deploys.Deploy) map[string]*api.ServiceSpec {
 		if !it.Applied() || it.Before.Absent {
 			continue
 		}
-		release := s.last(func(r *Release) bool {
-			reached := r.Number <= d.Base && !slices.Contains(r.Pending, it.Name)
-			return reached && equivalent(s.Spec(r, it.Name), it.Before.Spec.ServiceSpec)
-		})
+		release := s.releaseOf(it.Name, it.Before.Spec.ServiceSpec, d.Base)
 		if release == nil {
 			continue
 		}
-		for _, w := range it.Waits {
-			spec := s.Spec(release, w.Name)
-			if spec != nil && isJob(spec) && s.revisionOf(release, w.Name).Outcome != revision.Failed {
-				jobs[w.Name] = spec
+		for _, name := range s.awaitedBy(d, it) {
+			spec := s.Spec(release, name)
+			if spec != nil && isJob(spec) && s.revisionOf(release, name).Outcome != revision.Failed {
+				jobs[name] = spec
 			}
 		}
 	}
 	return jobs
+}
+
+// awaitedBy returns the services that an item waits for, now or once it is undone. It leaves out those that others have deployed since.
+func (s *Stack) awaitedBy(d *deploys.Deploy, it *deploys.Item) (names []string) {
+	for _, w := range it.Waits {
+		names = append(names, w.Name)
+	}
+	labels := s.labels()
+	labels[it.Name] = it.Before.Spec.Annotations.Labels
+	base := s.Numbered(d.Base)
+	for _, on := range depends.NewGraph(s.Name, labels)[it.Name] {
+		untouched := base != nil && equivalent(s.Spec(base, on.Name), &s.live[on.Name].Spec)
+		if untouched || d.Item(on.Name) != nil {
+			names = append(names, on.Name)
+		}
+	}
+	return names
+}
+
+// releaseOf returns the last release up to a number that has given a service a spec, or nil.
+func (s *Stack) releaseOf(name string, spec *api.ServiceSpec, upTo uint64) *Release {
+	return s.last(func(r *Release) bool {
+		reached := r.Number <= upTo && !slices.Contains(r.Pending, name)
+		return reached && equivalent(s.Spec(r, name), spec)
+	})
+}
+
+// undoTargets returns the releases from which jobsOfReturning would take the jobs.
+func (s *Stack) undoTargets() (all []*Release) {
+	for name, svc := range s.live {
+		if stable := svc.history.Stable(); stable != nil && !isJob(stable.Spec) {
+			all = append(all, s.releaseOf(name, stable.Spec, math.MaxUint64))
+		}
+	}
+	return all
 }
 
 // Deploy returns the deploy that carries out a rollback. With keepAdded, it removes the added services last.

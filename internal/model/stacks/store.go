@@ -104,10 +104,13 @@ func (s *Stack) Save(tx store.Tx) error {
 	}
 	target, excess := s.Target(), len(s.Releases)-limits.StackReleases
 	pins := revision.Pins{}
-	var kept []*Release
+	var kept, undoTargets []*Release
+	if excess > 0 {
+		undoTargets = s.undoTargets()
+	}
 	for _, r := range s.Releases {
 		needed := r == target || r == s.Current()
-		if excess > 0 && !needed {
+		if excess > 0 && !needed && !slices.Contains(undoTargets, r) {
 			excess--
 			continue
 		}
