@@ -2,7 +2,10 @@
 
 package cluster
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // Heard returns when a leader last answered a heartbeat of this node, or else when the node began to ask, and whether
 // the next answer is overdue. The time is zero while the node does not ask.
@@ -21,4 +24,10 @@ func (n *Node) Heard() (at time.Time, overdue bool) {
 		return a.Heard()
 	}
 	return time.Time{}, false
+}
+
+// CaughtUp reports whether a leader answers this manager, and its store has all that the leader's had at the call.
+func (n *Node) CaughtUp(ctx context.Context) bool {
+	m := n.current.Load()
+	return m.raft != nil && m.ready.current(ctx)
 }

@@ -60,7 +60,7 @@ type Examiner struct {
 
 // Status returns the status of the cluster with the services of the given IDs, or with all.
 func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status, error) {
-	now, leader := time.Now(), x.Cluster.LeaderID()
+	leader, now := x.leader(ctx), time.Now()
 	inputs, nodes := x.read(serviceIDs, now)
 	if err := x.addEvidence(ctx, inputs); err != nil {
 		return satl.Status{}, err

@@ -24,12 +24,14 @@ import (
 	"satld/internal/model/stacks"
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 )
 
 // member is a Cluster that knows when it last heard from a leader: see cluster.Node.Heard.
 type member interface {
 	access.State
 	Heard() (at time.Time, overdue bool)
+	CaughtUp(ctx context.Context) bool
 }
 
 // Stranded reports whether this node has neither a leader nor a store that it can read. Only Local then has a status.
@@ -40,6 +42,22 @@ func (x Examiner) Stranded(ctx context.Context) bool {
 	}
 	_, overdue := m.Heard()
 	return overdue && (!m.Manager() || access.Gate{Cluster: m}.Loaded(ctx) != nil) // does not wait
+}
+
+// leader returns the leader's ID, or "". After a time without one, it must answer: raft also believes the
+// late messages of a manager that no longer leads.
+func (x Examiner) leader(ctx context.Context) string {
+	id := x.Cluster.LeaderID()
+	m, ok := x.Cluster.(member)
+	if !ok || id == "" {
+		return id
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*askTimeout) // it may have to connect first
+	defer cancel()
+	if _, overdue := m.Heard(); overdue && !loop.Until(ctx, askTimeout/10, func() bool { return m.CaughtUp(ctx) }) {
+		return ""
+	}
+	return x.Cluster.LeaderID()
 }
 
 // heard returns when this node last heard from a leader, or now if that is not known.
