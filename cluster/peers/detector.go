@@ -41,6 +41,8 @@ const (
 // that are lost or of an older release.
 type Detector struct {
 	Self string
+	// Addr is this node's address; optional. While the others know another one, their alerts get lost, so it watches more nodes.
+	Addr string
 	// Nodes returns all nodes, and a channel that is closed when they may have changed.
 	Nodes func() ([]Peer, <-chan struct{})
 	// Ping calls a node's daemon, and reports whether that one watches other nodes.
@@ -107,7 +109,7 @@ func (d *Detector) Run(ctx context.Context) error {
 	d.init()
 	for {
 		nodes, changed := d.Nodes()
-		d.assign(ctx, ring(nodes, d.Self))
+		d.assign(ctx, ring(nodes, d.Self), d.duty(nodes))
 		select {
 		case <-ctx.Done():
 			return nil
@@ -115,6 +117,15 @@ func (d *Detector) Run(ctx context.Context) error {
 		case <-d.wake:
 		}
 	}
+}
+
+// duty returns how many nodes this one watches.
+func (d *Detector) duty(nodes []Peer) int {
+	moved := func(p Peer) bool { return p.ID == d.Self && p.Addr != d.Addr }
+	if d.Addr != "" && slices.ContainsFunc(nodes, moved) {
+		return maxWatched
+	}
+	return watchers
 }
 
 // ring returns the other nodes that are not down, beginning with the one after self.
@@ -126,7 +137,7 @@ func ring(nodes []Peer, self string) []Peer {
 }
 
 // assign starts the monitors that are missing, and stops those of nodes that are gone.
-func (d *Detector) assign(ctx context.Context, ring []Peer) {
+func (d *Detector) assign(ctx context.Context, ring []Peer, duty int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for id, m := range d.monitors {
@@ -138,7 +149,7 @@ func (d *Detector) assign(ctx context.Context, ring []Peer) {
 	}
 	active := 0
 	for i, p := range ring {
-		m, watched := d.monitors[p.ID], active < watchers && i < maxWatched
+		m, watched := d.monitors[p.ID], active < duty && i < maxWatched
 		if m == nil && (watched || d.alerts[p.ID]) {
 			ctx, stop := context.WithCancel(ctx)
 			m = &monitor{peer: p, stop: stop}

@@ -180,6 +180,25 @@ func TestLostMachine(t *testing.T) {
 	}
 }
 
+// Alerts go to a node's old address.
+func TestMovedNodeWatchesMore(t *testing.T) {
+	for addr, want := range map[string]int{"old": watchers, "new": 4} {
+		synctest.Test(t, func(t *testing.T) {
+			nodes := []Peer{{ID: "a", Addr: "old"}, {ID: "b"}, {ID: "c"}, {ID: "d"}, {ID: "e"}}
+			knocked := make(chan string, len(nodes))
+			d := &Detector{
+				Self: "a", Addr: addr, Log: quiet,
+				Nodes: func() ([]Peer, <-chan struct{}) { return nodes, nil },
+				Knock: func(_ context.Context, p Peer) bool { knocked <- p.ID; return true },
+			}
+			go func() { _ = d.Run(t.Context()) }()
+			if synctest.Wait(); len(knocked) != want {
+				t.Errorf("at the %s address it watches %d nodes, want %d", addr, len(knocked), want)
+			}
+		})
+	}
+}
+
 // A suspicion ends when the machine answers, also without its daemon, or when the node is down.
 func TestSuspicionEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

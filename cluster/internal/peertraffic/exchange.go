@@ -59,6 +59,7 @@ type Conns interface {
 // Config configures an Exchange.
 type Config struct {
 	Self     string
+	Addr     string // that this node advertises
 	Host     string // this node's address for the traffic of overlay networks
 	Table    Table  // nil without traffic: nothing is reported or asked
 	Reports  *peers.ReportSequence
@@ -93,6 +94,7 @@ type Exchange struct {
 	follower  *peers.Follower  // nil on a manager
 	detour    *detour          // of the follower
 	detector  *peers.Detector
+	silent    silentManagers
 	pending   pending
 	loan      atomic.Pointer[pending] // the changes of another manager's directory, while that is used
 	unsaved   pending                 // for File
@@ -152,6 +154,7 @@ func (t *Exchange) Run(ctx context.Context, loaded <-chan struct{}) error {
 	if t.directory == nil {
 		t.Observer.Changes = func(map[string]peers.Report) (peers.Items, <-chan struct{}) { return t.pending.take() }
 		g.Go(func() error { return t.follower.Run(ctx) })
+		g.Go(func() error { t.pingManagers(ctx); return nil })
 	} else {
 		t.Observer.Changes = t.editDirectory()
 		g.Go(func() error { return t.borrowWhileStale(ctx) })
@@ -246,7 +249,7 @@ func (t *Exchange) nodes() ([]peers.Peer, <-chan struct{}) {
 
 func (t *Exchange) newDetector() *peers.Detector {
 	return &peers.Detector{
-		Self: t.Self, Log: t.Log, Knock: t.knock,
+		Self: t.Self, Addr: t.Addr, Log: t.Log, Knock: t.knock,
 		Nodes: t.nodes,
 		Ping: func(ctx context.Context, p peers.Peer) (watches bool, err error) {
 			err = t.Conns.CallNode(ctx, p.ID, p.Addr, rpc.CallPing, struct{}{}, &watches)

@@ -14,7 +14,6 @@ import (
 
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
-	"satld/internal/util/loop"
 )
 
 func (t *Exchange) newFollower() *peers.Follower {
@@ -45,7 +44,15 @@ func (t *Exchange) selectManager(except ...string) (string, error) {
 
 // preferredManager returns any manager but the given ones, if possible one that answers.
 func (t *Exchange) preferredManager(except ...string) (api.Peer, error) {
-	if manager, err := t.Remotes.Select(append(t.lostManagers(), except...)...); err == nil {
+	if manager, err := t.Remotes.Select(append(t.managersWhere(t.managerLost), except...)...); err == nil {
+		return manager, nil
+	}
+	return t.possibleManager(except...)
+}
+
+// possibleManager returns any manager but the given ones, if possible one that has missed no ping.
+func (t *Exchange) possibleManager(except ...string) (api.Peer, error) {
+	if manager, err := t.Remotes.Select(append(t.managersWhere(t.silent.has), except...)...); err == nil {
 		return manager, nil
 	}
 	return t.Remotes.Select(except...)
@@ -67,20 +74,20 @@ func (a answeringManagers) Select(except ...string) (api.Peer, error) {
 	if manager, err := a.t.preferredManager(except...); err == nil && a.Weights()[manager] >= leastWeight {
 		return manager, nil
 	}
-	return a.Remotes.Select(except...)
+	return a.t.possibleManager(except...)
 }
 
 // UntilManagerLost returns a context that ends when a manager stops answering while another one still does.
 func (t *Exchange) UntilManagerLost(ctx context.Context, addr string) (context.Context, context.CancelFunc) {
 	return t.untilLost(ctx, func() bool {
-		return t.managerLost(addr) && len(t.lostManagers()) < len(t.Remotes.Weights())
+		return t.managerLost(addr) && len(t.managersWhere(t.managerLost)) < len(t.Remotes.Weights())
 	})
 }
 
-// lostManagers returns the addresses of the managers that do not answer.
-func (t *Exchange) lostManagers() (addrs []string) {
+// managersWhere returns the addresses of the managers that match.
+func (t *Exchange) managersWhere(match func(addr string) bool) (addrs []string) {
 	for manager := range t.Remotes.Weights() {
-		if t.managerLost(manager.Addr) {
+		if match(manager.Addr) {
 			addrs = append(addrs, manager.Addr)
 		}
 	}
@@ -89,6 +96,9 @@ func (t *Exchange) lostManagers() (addrs []string) {
 
 // managerLost reports whether the manager at an address does not answer. That of this node has none.
 func (t *Exchange) managerLost(addr string) bool {
+	if t.silent.has(addr) {
+		return true
+	}
 	page, _ := t.Applied.Get()
 	return addr != "" && slices.ContainsFunc(page.Nodes, func(p peers.Peer) bool { return p.Addr == addr && t.Observer.Unreachable(p.ID) })
 }
@@ -98,10 +108,18 @@ func (t *Exchange) managerLost(addr string) bool {
 func (t *Exchange) untilLost(ctx context.Context, isLost func() bool) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	_, changed := t.Applied.Get()
+	pinged := t.silent.changed.Next()
 	lost := isLost()
 	go func() {
-		for loop.Wait(ctx, changed, -1) {
-			_, changed = t.Applied.Get()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-changed:
+				_, changed = t.Applied.Get()
+			case <-pinged:
+				pinged = t.silent.changed.Next()
+			}
 			before := lost
 			if lost = isLost(); lost && !before {
 				cancel()

@@ -15,7 +15,6 @@ func TestSessionLeavesLostManagerOnlyForAnother(t *testing.T) {
 	for _, hasOther := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			s, manager := simulate(t, "w")
-			s.addTask(manager, "web", true) // so that it is polled
 			const addr = "m:2377"
 			s.nodes.Store(addr, manager)
 			w := s.start("w", nil, addr).exchange
@@ -29,7 +28,7 @@ func TestSessionLeavesLostManagerOnlyForAnother(t *testing.T) {
 			session, cancel := w.UntilManagerLost(t.Context(), addr)
 			defer cancel()
 			manager.hangs.Store(true)
-			time.Sleep(time.Minute)
+			time.Sleep(2 * managerTimeout)
 			if ended := session.Err() != nil; ended != hasOther {
 				t.Errorf("another manager: %t; the session has ended: %t", hasOther, ended)
 			}
@@ -41,12 +40,19 @@ func TestSessionLeavesLostManagerOnlyForAnother(t *testing.T) {
 			for range 5 {
 				w.Remotes.ObserveIfExists(api.Peer{Addr: "other"}, -remotes.DefaultObservationWeight)
 			}
+			for range 20 {
+				if got, err := w.AnsweringManagers().Select(); err != nil || got.Addr != want {
+					t.Fatalf("after failed sessions, selected %v, %v; want %s", got, err, want)
+				}
+			}
+			manager.hangs.Store(false)
+			time.Sleep(2 * managerTimeout)
 			for range 100 {
 				if got, err := w.AnsweringManagers().Select(); err == nil && got.Addr == addr {
 					return
 				}
 			}
-			t.Error("the lost manager is never tried, although the other one keeps failing")
+			t.Error("the manager that is back is never tried, although the other one keeps failing")
 		})
 	}
 }

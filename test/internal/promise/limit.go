@@ -53,8 +53,8 @@ var (
 	// AtOnce, in docs/reference/health/traffic.md: "Ports and names follow a verdict at once. They do not wait
 	// for the cluster's leader." The manual has no figure, so this is the judges' reading.
 	AtOnce = Limit{Promised: time.Second}
-	// ManagerSwitch, in docs/reference/known-issues.md: "its workers can take 20 seconds to switch to another."
-	ManagerSwitch = Limit{Promised: 20 * time.Second}
+	// ManagerSwitch, in docs/reference/cluster.md: "Its workers switch to another manager within 10 seconds".
+	ManagerSwitch = Limit{10 * time.Second, 2 * time.Second}
 	// DiskReport, in docs/reference/health/status.md: "The managers learn of a full disk within 25 seconds."
 	DiskReport = Limit{Promised: 25 * time.Second}
 	// NameTTL, in docs/reference/dns.md: "with a TTL of at most 5 s".

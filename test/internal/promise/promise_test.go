@@ -31,7 +31,7 @@ func TestManualHasThePromises(t *testing.T) {
 		{PathLoss, "cluster.md", "Within %v s, each node stops sending new connections"},
 		{Repair, "cluster.md", "Traffic returns within %v seconds of a repair"},
 		{Reset, "health/broken-tasks.md", "reset the connections to its tasks within %v seconds"},
-		{ManagerSwitch, "known-issues.md", "can take %v seconds to switch"},
+		{ManagerSwitch, "cluster.md", "switch to another manager within %v seconds"},
 		{StopNotice, "known-issues.md", "on other nodes by up to %v seconds"},
 		{NewAddress, "cluster.md", "use the new address within %v seconds"},
 		{Drain, "health/stopping.md", "but for at most %v s"},
