@@ -156,7 +156,8 @@ func (o *Operator) template(name string, s schedule.Service) swarm.TaskSpec {
 	}
 	if s.Has(schedule.Unroute) {
 		c.Labels["satl.health.action"] = "unroute"
-	} else if s[schedule.Preset] == schedule.PresetRules {
+	}
+	if s[schedule.Preset] == schedule.PresetRules {
 		c.Labels["satl.health.start-limit"] = "10s"
 	}
 	switch s[schedule.Volume] {
