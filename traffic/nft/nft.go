@@ -4,13 +4,13 @@
 // nftables.
 //
 // It reads and writes its own tables, one for IPv4 and one for IPv6. Their fixed rules (rules.go) depend
-// on the networks alone, and look packets up in sets and maps, which lead to a chain for each pool (pools.go).
-// So a packet costs the same however many services there are.
+// on the networks, and look packets up in sets and maps, which lead to a chain for each pool (pools.go).
+// So a packet costs the same however many services there are. Only a long range of ports has fixed rules of its own (ranges.go).
 //
 // Each write is one transaction, so that the rules are in force at all times. It has only the chains and
-// elements that differ (change.go), and goes over netlink; or through nft(8) if networks have changed (script.go).
+// elements that differ (change.go), and goes over netlink; or through nft(8) if the fixed rules have changed (script.go).
 // nft(8) writes the whole tables at first, after a failure, and when an audit finds them changed. After another
-// program's transaction, it also does so for a change of networks or a periodic write. A copy of the tables
+// program's transaction, it also does so for a change of the fixed rules or a periodic write. A copy of the tables
 // that other programs cannot delete serves while a firewall's reload has flushed them (standby_linux.go).
 //
 // Connections are cut through netlink. Those over IPv6 to ::1, and those to endpoints without an
@@ -128,7 +128,8 @@ func (r *Redirector) Apply(ctx context.Context, rules redirect.Rules) error {
 	defer r.mu.Unlock()
 	var d difference
 	if r.written != nil {
-		d = difference{changes(*r.written, rules, r.families), !sameFixedRules(r.written.Subnets, rules.Subnets)}
+		d.changes = changes(*r.written, rules, r.families)
+		d.fixed = !sameFixedRules(r.written.Subnets, rules.Subnets) || slices.ContainsFunc(d.changes, func(c change) bool { return c.otherRanges })
 	}
 	if !r.update(ctx, rules, d) {
 		if err := r.replace(ctx, rules); err != nil {
@@ -148,8 +149,8 @@ func (r *Redirector) update(ctx context.Context, rules redirect.Rules, d differe
 	}
 	var err error
 	switch {
-	case d.networks:
-		err = r.updateNetworks(ctx, rules.Subnets, d.changes)
+	case d.fixed:
+		err = r.updateFixed(ctx, rules.Subnets, d.changes)
 	case !d.empty():
 		// Docker or fail2ban must not slow a withdrawal down. The next Audit sees what they have done.
 		err = r.kernel.commit(r.table, d.changes)
@@ -168,15 +169,15 @@ func (r *Redirector) update(ctx context.Context, rules redirect.Rules, d differe
 	return err == nil
 }
 
-// updateNetworks makes the changes, and replaces the fixed rules.
-func (r *Redirector) updateNetworks(ctx context.Context, subnets []redirect.Subnet, changes []change) error {
+// updateFixed makes the changes, and replaces the fixed rules.
+func (r *Redirector) updateFixed(ctx context.Context, subnets []redirect.Subnet, changes []change) error {
 	if r.generation() != r.known {
 		return errOutdated
 	}
 	text := ""
 	for _, c := range changes {
 		own := redirect.Rules{Subnets: subnets}.Family(c.family == ipv6)
-		text += c.script(r.table, fixedRules(own.Subnets, r.egress, c.family))
+		text += c.script(r.table, fixedRules(own.Subnets, c.ranges, r.egress, c.family))
 	}
 	_, err := r.nft(ctx, text, "-f", "-")
 	if err == nil && r.generation() != r.known+1 {

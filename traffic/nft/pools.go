@@ -206,20 +206,35 @@ func (c contents) add(elements ...element) {
 }
 
 func (c contents) addPort(p redirect.Pool) {
-	pool := element{set: portPools, proto: protocolNumbers[p.Proto], port: p.Published, chain: fmt.Sprintf("%s%s_%d", portPrefix, p.Proto, p.Published)}
-	guard := element{set: portGuards, proto: pool.proto, port: pool.port, chain: redirectedChain}
+	guardChain, endpoints := treatment(p)
+	pool := element{set: portPools, proto: protocolNumbers[p.Proto], port: p.Published, chain: portChain(p.Key())}
+	guard := element{set: portGuards, proto: pool.proto, port: pool.port, chain: guardChain}
 	if !p.Key().AnyHost() {
-		pool.set, pool.addr, pool.chain = hostPortPools, p.HostIP, pool.chain+"_on_"+inName(p.HostIP)
+		pool.set, pool.addr = hostPortPools, p.HostIP
 		guard.set, guard.addr = hostPortGuards, p.HostIP
-	}
-	endpoints := p.Endpoints
-	if p.Proxied() {
-		guard.chain, endpoints = proxiedChain, nil
-	} else if len(endpoints) == 0 {
-		guard.chain = emptyChain
 	}
 	c.chains[pool.chain] = c.turns(pool.chain, pool.proto, endpoints)
 	c.add(pool, guard)
+}
+
+// portChain returns the name of the chain for a published port.
+func portChain(k redirect.Key) string {
+	name := fmt.Sprintf("%s%s_%d", portPrefix, k.Proto, k.Published)
+	if k.AnyHost() {
+		return name
+	}
+	return name + "_on_" + inName(k.HostIP)
+}
+
+// treatment returns the chain for a pool's packets that are not redirected, and the endpoints for the others.
+func treatment(p redirect.Pool) (guard string, endpoints []netip.AddrPort) {
+	switch {
+	case p.Proxied():
+		return proxiedChain, nil
+	case len(p.Endpoints) == 0:
+		return emptyChain, nil
+	}
+	return redirectedChain, p.Endpoints
 }
 
 func (c contents) addVirtual(p redirect.VirtualPool) {

@@ -79,7 +79,7 @@ var fixedChains = []string{poolsChain, virtualChain, handOverChain, refuseChain,
 // firstClientPort is where Linux begins to choose source ports.
 const firstClientPort = 32768
 
-// fixedRules returns the rules that do not depend on services and tasks, for the subnets of a family.
+// fixedRules returns the rules that do not depend on single ports or on endpoints, for the subnets and ranges of a family.
 //
 // No rule uses an anonymous map or set. Although a transaction replaces the rules in one step,
 // the elements of an anonymous map disappear at once for packets that are still being
@@ -87,8 +87,8 @@ const firstClientPort = 32768
 // a lookup reads the generation again). With `dnat to numgen ... map`, a few
 // connections in ten thousand were not redirected while rules were rewritten. A named
 // map outlives the rules, so a packet meets its old elements or the new ones.
-func fixedRules(subnets []redirect.Subnet, egress string, f family) []rule {
-	p := planner{subnets: subnets, egress: egress, family: f}
+func fixedRules(subnets []redirect.Subnet, ranges []portRange, egress string, f family) []rule {
+	p := planner{subnets: subnets, ranges: ranges, egress: egress, family: f}
 	p.virtual()
 	p.prerouting()
 	p.postrouting()
@@ -108,6 +108,7 @@ func sameFixedRules(a, b []redirect.Subnet) bool {
 // planner collects the rules of each chain.
 type planner struct {
 	subnets []redirect.Subnet
+	ranges  []portRange
 	family  family
 	egress  string
 	out     []rule
@@ -118,9 +119,19 @@ func (p *planner) add(chain, format string, args ...any) {
 }
 
 // byPort looks a packet up by its published port: on its address first, and then on every address.
-func (p *planner) byPort(chain string, onHost, onAny *set) {
+// verdict returns for a range what the maps have for a port.
+func (p *planner) byPort(chain string, onHost, onAny *set, verdict func(portRange) string) {
+	addRanges := func(anyHost bool) {
+		for _, r := range p.ranges {
+			if r.first.Key().AnyHost() == anyHost {
+				p.add(chain, `%s %s`, r.match(), verdict(r))
+			}
+		}
+	}
 	p.add(chain, `%s daddr . meta l4proto . th dport vmap @%s`, p.family, onHost.name)
+	addRanges(false)
 	p.add(chain, `meta l4proto . th dport vmap @%s`, onAny.name)
+	addRanges(true)
 }
 
 // virtual leads connections to virtual addresses to their pools.
@@ -158,7 +169,7 @@ func (p *planner) prerouting() {
 	}
 	p.add("prerouting", `fib daddr type local jump %s`, poolsChain)
 	p.add("output", `fib daddr type local jump %s`, poolsChain)
-	p.byPort(poolsChain, hostPortPools, portPools)
+	p.byPort(poolsChain, hostPortPools, portPools, func(r portRange) string { return "goto " + r.poolChain() })
 }
 
 // acceptDNS lets DNS queries of tasks to their gateway reach our server, even if a
@@ -199,11 +210,22 @@ func (p *planner) postrouting() {
 		// inside. Masqueraded from the published port, it would claim the client's next datagrams for
 		// the withdrawn backend as long as the client continues (seen in one of five withdrawals).
 		// Ports of clients are kept.
-		for _, ports := range []string{fmt.Sprint("< ", firstClientPort), "@" + serverPorts.name} {
+		for _, ports := range p.portsOfServers() {
 			p.add("postrouting", `%s saddr %s %s udp sport %s masquerade to :32768-60999 fully-random`, p.family, s.Prefix, out, ports)
 		}
 		p.add("postrouting", `%s saddr %s %s masquerade`, p.family, s.Prefix, out)
 	}
+}
+
+// portsOfServers returns expressions that together match the UDP ports from which servers answer.
+func (p *planner) portsOfServers() []string {
+	ports := []string{fmt.Sprint("< ", firstClientPort), "@" + serverPorts.name}
+	for _, r := range p.ranges {
+		if r.first.Proto == "udp" && r.last >= firstClientPort {
+			ports = append(ports, fmt.Sprintf("%d-%d", r.first.Published, r.last))
+		}
+	}
+	return ports
 }
 
 // redirected translates the source of redirected connections into a network if the answers
@@ -237,7 +259,7 @@ func (p *planner) input() {
 		p.add("input", `iifname %q ip daddr 127.0.0.0/8 ct state invalid,new,untracked drop`, s.Bridge)
 	}
 	p.acceptDNS("input")
-	p.byPort("input", hostPortGuards, portGuards)
+	p.byPort("input", hostPortGuards, portGuards, func(r portRange) string { return "jump " + r.guardChain() })
 	p.guards()
 }
 

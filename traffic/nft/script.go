@@ -21,8 +21,9 @@ type table struct {
 
 // plan returns the family's table. egress is that of Config.
 func plan(r redirect.Rules, egress string, f family) table {
-	r = r.Normalise().Family(f == ipv6)
-	t := table{f, fixedRules(r.Subnets, egress, f), contentsOf(r)}
+	r, ranges := splitRanges(r.Normalise().Family(f == ipv6))
+	t := table{f, fixedRules(r.Subnets, ranges, egress, f), contentsOf(r)}
+	t.addRanges(ranges)
 	t.add(summary(r, f)...)
 	return t
 }
@@ -67,8 +68,7 @@ func (t table) script(name string, had []string) string {
 			s.command("add chain", chain) // in case the table is deleted first
 		}
 	}
-	s.addRules(t.fixed)
-	s.change(contents{chains: strays}, t.contents)
+	s.change(contents{chains: strays}, t.contents, t.fixed)
 	return s.String()
 }
 
@@ -81,8 +81,7 @@ func (c change) script(name string, fixed []rule) string {
 	for _, chain := range fixedChains {
 		s.command("flush chain", chain)
 	}
-	s.addRules(fixed)
-	s.change(c.gone, c.added)
+	s.change(c.gone, c.added, fixed)
 	return s.String()
 }
 
@@ -102,8 +101,8 @@ func (s *script) addRules(rules []rule) {
 	}
 }
 
-// change replaces chains and elements. Chains exist before anything leads to them, and until nothing does.
-func (s *script) change(gone, added contents) {
+// change replaces chains and elements, and adds the fixed rules. Chains exist before anything leads to them, and until nothing does.
+func (s *script) change(gone, added contents, fixed []rule) {
 	emptied := slices.Sorted(maps.Keys(gone.chains))
 	for _, chain := range emptied {
 		s.command("flush chain", chain)
@@ -111,6 +110,7 @@ func (s *script) change(gone, added contents) {
 	for _, chain := range slices.Sorted(maps.Keys(added.chains)) {
 		s.command("add chain", chain)
 	}
+	s.addRules(fixed)
 	s.addRules(added.rules())
 	s.elements("delete element", gone, element.keyText)
 	s.elements("add element", added, element.String)

@@ -99,7 +99,7 @@ func (r *Redirector) updateStandby(d difference) {
 	if s.unsupported {
 		return
 	}
-	if s.current && !d.networks {
+	if s.current && !d.fixed {
 		if d.empty() || r.counted(s.send(0, requestsOf(r.standbyName(), d.changes))) == nil {
 			return
 		}
