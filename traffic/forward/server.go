@@ -87,7 +87,7 @@ func (s *server) listen(at place, fd int) (*listener, error) {
 			return nil, err
 		}
 		s.spawn(r.run)
-		return &listener{r, c.(syscall.Conn), turns}, nil
+		return &listener{r, r.socket, turns}, nil
 	}
 	l, err := net.FileListener(file)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"golang.org/x/net/ipv6"
@@ -27,9 +28,10 @@ const maxDatagram = 65507
 // relay forwards the datagrams that arrive at a published port. Those of one client go to one
 // endpoint, until that leaves the pool.
 type relay struct {
-	owner *server
-	turns *rotation
-	conn  *ipv6.PacketConn
+	owner  *server
+	turns  *rotation
+	conn   *ipv6.PacketConn
+	socket syscall.Conn // of conn
 
 	sessions  map[peers]*session // guarded by the server's lock
 	datagrams atomic.Uint64
@@ -55,7 +57,7 @@ func (r *relay) touch(s *session) {
 }
 
 func newRelay(owner *server, conn net.PacketConn, bound netip.Addr, turns *rotation) (*relay, error) {
-	r := &relay{owner: owner, turns: turns, conn: ipv6.NewPacketConn(conn), sessions: make(map[peers]*session)}
+	r := &relay{owner: owner, turns: turns, conn: ipv6.NewPacketConn(conn), socket: conn.(syscall.Conn), sessions: make(map[peers]*session)}
 	if bound.Is4() { // never on every address
 		return r, nil
 	}
@@ -77,6 +79,10 @@ func (r *relay) Close() error {
 
 // run forwards the datagrams of clients until the relay is closed.
 func (r *relay) run() {
+	// Most ports of a long range never get a datagram here, and 10,000 buffers are 625 MiB.
+	if err := awaitDatagram(r.socket); errors.Is(err, net.ErrClosed) {
+		return
+	}
 	buffer := make([]byte, maxDatagram)
 	for {
 		n, info, from, err := r.conn.ReadFrom(buffer)
@@ -96,6 +102,18 @@ func (r *relay) run() {
 			_, _ = s.server.Write(buffer[:n]) // datagrams may get lost
 		}
 	}
+}
+
+// awaitDatagram blocks until a read of the socket would return, and leaves the datagram there.
+func awaitDatagram(socket syscall.Conn) error {
+	raw, err := socket.SyscallConn()
+	if err != nil {
+		return err
+	}
+	return raw.Read(func(fd uintptr) bool {
+		_, _, err := syscall.Recvfrom(int(fd), make([]byte, 1), syscall.MSG_PEEK|syscall.MSG_DONTWAIT) //nolint:gosec // a descriptor
+		return !errors.Is(err, syscall.EAGAIN)
+	})
 }
 
 // session returns the session of a client. It creates one if there is none, or if the endpoint
