@@ -80,6 +80,8 @@ type Forwarder struct {
 	shims Shims // may be nil
 	local *server
 
+	backlog chan struct{} // nudges Run to bind postponed ports
+
 	mu           sync.Mutex // guards what follows
 	pools        map[redirect.Key]*pool
 	published    []redirect.Key    // of IPv4, in the last Apply
@@ -100,6 +102,7 @@ type Forwarder struct {
 func New(cfg Config) *Forwarder {
 	f := &Forwarder{
 		cfg: cfg, log: cmp.Or(cfg.Logger, slog.Default()), pools: map[redirect.Key]*pool{}, sockets: map[place]socket{}, failures: map[place]error{},
+		backlog: make(chan struct{}, 1),
 	}
 	limit := cmp.Or(cfg.Limit, defaultLimit())
 	f.local = newServer(limit, f.log, func() { f.warnFull(limit) })
@@ -112,6 +115,7 @@ func (f *Forwarder) warnFull(limit int) {
 
 // Apply makes the Forwarder serve exactly the pools of rules. A port that another
 // program uses is no error: it is logged, listed by Warnings and retried by Run.
+// If a container gets hundreds of UDP ports at once, Run binds most of them soon after.
 func (f *Forwarder) Apply(ctx context.Context, rules redirect.Rules) error {
 	f.mu.Lock()
 	first, noAddrs := f.applies == 0, f.addrs == nil
@@ -129,6 +133,7 @@ func (f *Forwarder) Apply(ctx context.Context, rules redirect.Rules) error {
 	f.subnets = rules.Subnets
 	f.applies++
 	changed := make(map[uint16]bool) // published ports
+	var filled []*pool               // see postpone
 	f.published = f.published[:0]
 	for _, p := range rules.Pools {
 		k := p.Key()
@@ -146,6 +151,9 @@ func (f *Forwarder) Apply(ctx context.Context, rules redirect.Rules) error {
 		if own.wanted = f.applies; sameSubnets && own.holds(p) {
 			continue
 		}
+		if !first && k.Proto == "udp" && len(own.given.Endpoints) == 0 && len(p.Endpoints) > 0 {
+			filled = append(filled, own)
+		}
 		own.private = p.Proxied() && rules.Internal(p)
 		own.set(p, p.Proxied() && !own.private)
 		changed[k.Published] = true
@@ -159,6 +167,7 @@ func (f *Forwarder) Apply(ctx context.Context, rules redirect.Rules) error {
 	for at := range f.failures {
 		changed[at.Port()] = true
 	}
+	f.postpone(filled)
 	f.listen(func(port uint16) bool { return first || noAddrs || changed[port] })
 	return nil
 }
@@ -217,6 +226,7 @@ func (f *Forwarder) Cut(ctx context.Context, flows []redirect.Flow) error {
 // watches the shim, until ctx is done. Then it closes all listeners and connections that are
 // not the shim's, and returns nil.
 func (f *Forwarder) Run(ctx context.Context) error {
+	binding := loop.Go(func() { f.runBacklog(ctx) })
 	for retried := time.Now(); loop.Sleep(ctx, checkEvery); {
 		f.check(ctx)
 		if time.Since(retried) >= retryEvery {
@@ -224,6 +234,7 @@ func (f *Forwarder) Run(ctx context.Context) error {
 			retried = time.Now()
 		}
 	}
+	<-binding
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.closed = true

@@ -103,6 +103,9 @@ func (f *Forwarder) listen(ports func(uint16) bool) {
 	maps.DeleteFunc(f.failures, func(at place, _ error) bool { return ports(at.Port()) && wanted[at] == nil })
 	for at, p := range wanted {
 		s, bound := f.sockets[at]
+		if !bound && p.postponed {
+			continue
+		}
 		if !bound {
 			var err error
 			if s.fd, err = bind(at); err != nil {

@@ -19,6 +19,8 @@ type pool struct {
 	// private is set if the port is served on loopback addresses only. It leads into an internal
 	// network, and no redirect would keep other hosts from a listener on another address.
 	private bool
+	// postponed is set while the port waits for Run to bind its sockets.
+	postponed bool
 }
 
 // holds reports whether set would change nothing.
@@ -27,4 +29,5 @@ func (p *pool) holds(to redirect.Pool) bool { return p.public == p.proxied && p.
 // set replaces the pool by to, which is normalised. proxied says that no packet filter redirects the port for other hosts.
 func (p *pool) set(to redirect.Pool, proxied bool) {
 	p.given, p.proxied, p.public = to, proxied, proxied || p.proxied
+	p.postponed = p.postponed && len(to.Endpoints) > 0
 }
