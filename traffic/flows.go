@@ -3,6 +3,7 @@
 package traffic
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -35,7 +36,7 @@ func staleFlows(old *redirect.Rules, now redirect.Rules) []redirect.Flow {
 	}
 	var flows []redirect.Flow
 	pools := indexPools(now, is.Pools, was.Pools)
-	for k := range changed {
+	for _, k := range slices.SortedFunc(maps.Keys(changed), redirect.Key.Compare) {
 		if !changed[k] {
 			continue
 		}
@@ -45,7 +46,6 @@ func staleFlows(old *redirect.Rules, now redirect.Rules) []redirect.Flow {
 		}
 		flows = append(flows, flow)
 	}
-	slices.SortFunc(flows, func(a, b redirect.Flow) int { return a.Key.Compare(b.Key) })
 	return flows
 }
 

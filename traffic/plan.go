@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
+	"maps"
 	"net/netip"
 	"slices"
 	"sort"
@@ -111,25 +112,28 @@ func planPools(backends []*record, subnets []redirect.Subnet) []redirect.Pool {
 		return cmp.Or(compareBool(b.choice.Alive(), a.choice.Alive()), cmp.Compare(a.ContainerID, b.ContainerID))
 	})
 	owner := make(map[netip.Addr]string)
-	claims := make(map[redirect.Key]map[string]claim)
+	claims := make(map[redirect.Key][]claim)
 	for _, b := range backends {
 		if len(b.Endpoints) == 0 {
 			continue
 		}
-		addr := b.Endpoints[0].Addr
+		addr, addr6, group := b.Endpoints[0].Addr, b.addr6(subnets), b.group()
 		if _, owned := owner[addr]; !owned {
 			owner[addr] = b.ContainerID
 		}
 		for k, p := range b.published() {
-			if claims[k] == nil {
-				claims[k] = make(map[string]claim)
+			rivals := claims[k]
+			i := slices.IndexFunc(rivals, func(c claim) bool { return c.group == group })
+			if i < 0 {
+				i, rivals = len(rivals), append(rivals, claim{group: group})
+				claims[k] = rivals
 			}
-			c := claims[k][b.group()]
+			c := &rivals[i]
 			c.targets = append(c.targets, p.Target)
 			c.proxied = c.proxied || p.ProxyProtocol
 			at := netip.AddrPortFrom(addr, p.Target)
 			if k.IPv6() {
-				at = netip.AddrPortFrom(b.addr6(subnets), p.Target)
+				at = netip.AddrPortFrom(addr6, p.Target)
 			}
 			if owner[addr] == b.ContainerID && b.choice.In(poolOfPort(p)) {
 				c.endpoints = append(c.endpoints, at)
@@ -137,12 +141,13 @@ func planPools(backends []*record, subnets []redirect.Subnet) []redirect.Pool {
 					c.plain = append(c.plain, at)
 				}
 			}
-			claims[k][b.group()] = c
 		}
 	}
-	var rules redirect.Rules
-	for k, groups := range claims {
-		c := winner(groups)
+	rules := redirect.Rules{Pools: make([]redirect.Pool, 0, len(claims))}
+	// In order, so that Normalise need not merge them.
+	for _, k := range slices.SortedFunc(maps.Keys(claims), redirect.Key.Compare) {
+		c := winner(claims[k])
+		slices.SortFunc(c.endpoints, netip.AddrPort.Compare)
 		pool := redirect.Pool{
 			Port:      redirect.Port{Proto: k.Proto, HostIP: k.HostIP, Published: k.Published, Target: mostCommon(c.targets), ProxyProtocol: c.proxied},
 			Endpoints: c.endpoints,
@@ -185,6 +190,7 @@ func within(sorted []netip.Addr, network netip.Prefix) []netip.Addr {
 
 // claim is what one group contributes to the pool of a port.
 type claim struct {
+	group     string
 	endpoints []netip.AddrPort
 	targets   []uint16         // of all its backends, serving or not
 	proxied   bool             // one of its backends, serving or not, expects a PROXY protocol header
@@ -192,14 +198,10 @@ type claim struct {
 }
 
 // winner returns the claim of the group that gets the port.
-func winner(groups map[string]claim) claim {
-	best := ""
-	for g, c := range groups {
-		if best == "" || cmp.Or(compareBool(len(groups[best].endpoints) > 0, len(c.endpoints) > 0), cmp.Compare(g, best)) < 0 {
-			best = g
-		}
-	}
-	return groups[best]
+func winner(rivals []claim) claim {
+	return slices.MinFunc(rivals, func(a, b claim) int {
+		return cmp.Or(compareBool(len(b.endpoints) > 0, len(a.endpoints) > 0), cmp.Compare(a.group, b.group))
+	})
 }
 
 // mostCommon returns the most frequent port, the smallest one on a tie.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"sort"
 	"time"
 
 	"satld/network"
@@ -290,23 +291,22 @@ func (p *planner) planPools() {
 		}
 	}
 	now := planPools(p.involved(rivals, nil), p.subnets)
-	var d difference[redirect.Pool]
-	for k := range p.keys {
-		if old, now := poolAt(p.rules.Pools, k), poolAt(now, k); !slices.EqualFunc(old, now, redirect.Pool.Equal) {
-			d.edit(-1, old...)
-			d.edit(1, now...)
-		}
-	}
+	now = slices.DeleteFunc(now, func(pool redirect.Pool) bool { return !p.keys[pool.Key()] })
+	gone, added := redirect.Differing(redirect.Rules{Pools: poolsAt(p.rules.Pools, p.keys)}, redirect.Rules{Pools: now})
+	d := difference[redirect.Pool]{drop: gone.Pools, add: added.Pools}
 	p.rules.Pools = d.apply(p.rules.Pools, redirect.Pool.Compare)
 }
 
-// poolAt returns the pool with a key as a list, which is empty if there is none.
-func poolAt(sorted []redirect.Pool, k redirect.Key) []redirect.Pool {
-	i, found := slices.BinarySearchFunc(sorted, k, func(p redirect.Pool, k redirect.Key) int { return p.Key().Compare(k) })
-	if !found {
-		return nil
+// poolsAt returns those of the sorted pools that have one of the keys, in order.
+func poolsAt(sorted []redirect.Pool, keys map[redirect.Key]bool) []redirect.Pool {
+	out := make([]redirect.Pool, 0, len(keys))
+	for _, k := range slices.SortedFunc(maps.Keys(keys), redirect.Key.Compare) {
+		i, found := sort.Find(len(sorted), func(i int) int { return k.Compare(sorted[i].Key()) })
+		if found {
+			out = append(out, sorted[i])
+		}
 	}
-	return sorted[i : i+1]
+	return out
 }
 
 // planVirtual computes the virtual addresses of the touched groups.

@@ -75,7 +75,10 @@ func (k Key) String() string {
 
 // Compare orders keys by protocol, host address and port.
 func (k Key) Compare(o Key) int {
-	return cmp.Or(cmp.Compare(k.Proto, o.Proto), k.HostIP.Compare(o.HostIP), cmp.Compare(k.Published, o.Published))
+	if k.Proto == o.Proto && k.HostIP == o.HostIP { // most keys, and much cheaper than ordering them
+		return cmp.Compare(k.Published, o.Published)
+	}
+	return cmp.Or(cmp.Compare(k.Proto, o.Proto), k.HostIP.Compare(o.HostIP))
 }
 
 // Pool is a published port and the endpoints that share its connections.
