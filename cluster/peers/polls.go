@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// returnRetry is the time between the polls of a silent node whose machine is back.
+const returnRetry = time.Second
+
 // poll is the state of the requests to one node.
 type poll struct {
 	wanted bool
@@ -47,7 +50,10 @@ func (p *polls) schedule(ctx context.Context, n *observed, wanted bool) {
 		return
 	}
 	wait := time.Until(n.seen.asked.Add(p.settings.Interval))
-	if n.seen.returned || n.seen.unheard {
+	if n.seen.returned && silent(p.settings, n.seen) {
+		// The first poll can fail on a connection attempt from the time when the machine was away.
+		wait = min(wait, time.Until(n.seen.asked.Add(returnRetry)))
+	} else if n.seen.returned || n.seen.unheard {
 		// Traffic avoids it until it answers, which a long interval must not put off.
 		wait = min(wait, time.Until(n.seen.asked.Add(DefaultSettings().Interval)))
 	} else if n.seen.misses == 0 && p.settings.Interval > 0 {
