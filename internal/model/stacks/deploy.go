@@ -41,7 +41,9 @@ func (s *Stack) Plan(d *deploys.Deploy) (superseded []*deploys.Deploy, _ error) 
 		if err := noteDropped(d, old); err != nil {
 			return nil, err
 		}
-		inherit(d, old)
+		if old.Base != 0 { // nothing precedes a first deploy, so this one could not be undone either
+			inherit(d, old)
+		}
 		old.End(satl.DeploySuperseded, "another deploy, a restart or a rollback has replaced this one")
 		if d.Undoes && old.Release == d.Base {
 			old.Undo, old.Reason = d.ID, "another deploy of the same release has failed"
