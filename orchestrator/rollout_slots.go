@@ -195,8 +195,11 @@ func (r rolloutPlanner) startSlot(p *progress) Change {
 		change.Create[0] = r.hold(change.Create[0])
 	}
 	for _, old := range p.old {
-		if !r.rollout.config.startFirst && awaitsFirstNode(old) {
-			// Once there is room, each of the two could get a node of its own, and create the data there.
+		// Once there is room, each of the two could get a node of its own, and create the data there.
+		splitsData := !r.rollout.config.startFirst && awaitsFirstNode(old)
+		// The migration of its version may never run.
+		overtaken := r.unproven(old) && len(r.stateOf(old).Awaits) > 0
+		if splitsData || overtaken {
 			change.Update = append(change.Update, stop(old, r.now))
 		}
 	}
