@@ -37,6 +37,16 @@ func repeats(d, old *deploys.Deploy) bool {
 	return !slices.ContainsFunc(old.Items, func(it *deploys.Item) bool { return !it.Remove && d.Item(it.Name) == nil })
 }
 
+// updatesAdded reports whether a deploy changes a service that an unfinished one has added. It then undoes only itself,
+// because that service may serve by now, and a bad update is no reason to remove it.
+func updatesAdded(d, old *deploys.Deploy) bool {
+	return slices.ContainsFunc(d.Items, func(it *deploys.Item) bool {
+		other := old.Item(it.Name)
+		added := other != nil && other.Applied() && other.Before.Absent
+		return added && it.Changes && !it.Remove
+	})
+}
+
 // inherit makes an atomic deploy undo what an unfinished one would have undone, as far as that concerns its services.
 func inherit(d, old *deploys.Deploy) {
 	if !d.Atomic || !old.Atomic {

@@ -41,7 +41,7 @@ func (s *Stack) Plan(d *deploys.Deploy) (superseded []*deploys.Deploy, _ error) 
 		if err := noteDropped(d, old); err != nil {
 			return nil, err
 		}
-		if old.Base != 0 { // nothing precedes a first deploy, so this one could not be undone either
+		if !updatesAdded(d, old) {
 			inherit(d, old)
 		}
 		old.End(satl.DeploySuperseded, "another deploy, a restart or a rollback has replaced this one")
