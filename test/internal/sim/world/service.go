@@ -67,6 +67,7 @@ func (s *service) running() []*process {
 
 // announce records a command before it can take effect. refused takes that back.
 func (s *service) announce(step schedule.Step) (refused func()) {
+	s.release() // the leader may have written the last deploy only after its answer
 	s.changed = time.Now()
 	switch held, spec := s.held, s.spec; step.Op {
 	case schedule.Promote:
