@@ -16,6 +16,7 @@ import (
 	"satld/internal/model/diskspace"
 	"satld/internal/model/oneoff"
 	"satld/internal/model/stopmark"
+	"satld/internal/model/taskstate"
 	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
@@ -182,12 +183,13 @@ func oneOffTask(s *api.Service, replica *api.Task, slot uint64) *api.Task {
 	return t
 }
 
-// createsSources reports whether a replica, which may be nil, is about to create its directories on a node.
+// createsSources reports whether a replica, which may be nil, has yet to create its directories on a node.
 func createsSources(replica *api.Task, nodeID string) bool {
 	if replica == nil || replica.NodeID != nodeID {
 		return false
 	}
-	return replica.Status.State < api.TaskStateRunning && replica.Annotations.Labels[swarmspec.LabelInUse] == ""
+	notStarted := replica.Status.State < api.TaskStateRunning || len(taskstate.Of(replica).Awaits) > 0
+	return notStarted && replica.Annotations.Labels[swarmspec.LabelInUse] == ""
 }
 
 // createNoSources makes a missing source of a bind mount an error, instead of an empty directory. A source
