@@ -53,7 +53,7 @@ func (s *snapshot) mayServeUnseen(t *api.Task) bool {
 	if !starting || s.replacesAnother(t) {
 		return false
 	}
-	return s.unreported(t) || liveness.Absent(t)
+	return s.unreported(t) || liveness.Absent(t) || !s.reaches(t)
 }
 
 // heldBack reports whether an operator has withdrawn a task or its node.
@@ -181,7 +181,8 @@ func (s *snapshot) mayGoLast(t *api.Task) bool {
 		if s.replicas() == 1 && !s.mayOverlap(t, forDrain) {
 			return true // its stand-in can only start after it
 		}
-		if s.lingers(t) && traits.OfTask(t).AllowsStandIn() {
+		mayHaveStarted := s.mayServeUnseen(t) && !s.reaches(t)
+		if (s.lingers(t) || mayHaveStarted) && traits.OfTask(t).AllowsStandIn() {
 			return false // its stand-in starts first
 		}
 	}
@@ -223,7 +224,8 @@ func (s *snapshot) replacesAllAtOnce(old *api.Task) bool {
 		}
 	}
 	for _, sl := range s.slots {
-		if len(sl.absent) > 0 && !s.inScope(sl) { // a global service keeps the replica of a silent node
+		mayReturn := len(sl.absent) > 0 || s.reboots(sl)
+		if mayReturn && !s.inScope(sl) { // a global service keeps the replica of such a node
 			replicas++
 		}
 	}

@@ -177,7 +177,8 @@ func (o *Orchestrator) plan(ctx context.Context, v View) ([]Change, time.Time) {
 	known := map[string]bool{} // so that a plan has one answer for each task
 	v.unreachable = func(t *api.Task) bool {
 		if _, ok := known[t.ID]; !ok {
-			known[t.ID] = o.Liveness.Unreachable(ctx, t.NodeID) || o.Liveness.Disowned(t.ID)
+			started := t.Status.State >= api.TaskStateRunning
+			known[t.ID] = o.Liveness.Unreachable(ctx, t.NodeID) || started && o.Liveness.Disowned(t.ID)
 		}
 		if known[t.ID] {
 			again = now.Add(fullPeriod) // no event says that it answers again

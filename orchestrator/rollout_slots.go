@@ -198,7 +198,7 @@ func (r rolloutPlanner) startSlot(p *progress) Change {
 		// Once there is room, each of the two could get a node of its own, and create the data there.
 		splitsData := !r.rollout.config.startFirst && awaitsFirstNode(old)
 		// The migration of its version may never run.
-		overtaken := r.unproven(old) && len(r.stateOf(old).Awaits) > 0
+		overtaken := len(r.jobs) > 0 && len(r.stateOf(old).Awaits) > 0
 		if splitsData || overtaken {
 			change.Update = append(change.Update, stop(old, r.now))
 		}

@@ -100,10 +100,13 @@ func (r rolloutPlanner) awaitsReboot() bool {
 	if !isGlobal(r.Service) || len(r.progress) > 0 {
 		return false
 	}
-	return slices.ContainsFunc(r.slots, func(sl *slot) bool {
-		n := r.Nodes[sl.key.node]
-		return swarmspec.ShutsDown(n) && !isDown(n)
-	})
+	return slices.ContainsFunc(r.slots, r.reboots)
+}
+
+// reboots reports whether the node of a global service's slot shuts down, and has not been given up.
+func (s *snapshot) reboots(sl *slot) bool {
+	n := s.Nodes[sl.key.node]
+	return n != nil && swarmspec.ShutsDown(n) && !isDown(n)
 }
 
 // announceStall keeps the status true to whether the rollout waits for members, or at the last serving task.

@@ -34,7 +34,7 @@ type View struct {
 	// jobs has the jobs of LabelAfter by the names there. A name of no service has the zero value.
 	jobs    map[string]jobRun
 	elected time.Time // when the leader began its work; may be zero
-	// unreachable reports whether a task's node fails to answer the leader, or says that the task does not serve. It may be nil.
+	// unreachable reports whether a task's node fails to answer the leader, or says that the running task does not serve. It may be nil.
 	unreachable func(*api.Task) bool
 	// tx is the immutable snapshot that the view is from, or nil. Few plans need the service's revisions, so these are read late.
 	tx store.ReadTx
