@@ -199,7 +199,10 @@ func (s *service) checkPool(m *machine) {
 
 // stale reports whether the machine may route to a process only because an earlier one had its address.
 func (m *machine) stale(p *process) bool {
-	restarted := slices.ContainsFunc(p.service.processes, func(o *process) bool { return o != p && o.taskID == p.taskID && !o.knownTo[m].IsZero() })
+	restarted := slices.ContainsFunc(p.service.processes, func(o *process) bool {
+		known := !o.knownTo[m].IsZero() || o.served() // the directory also has tasks that a node avoids
+		return o != p && o.taskID == p.taskID && known
+	})
 	if restarted && !m.inTouch(p.m, reconnection) {
 		return true
 	}
