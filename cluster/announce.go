@@ -109,7 +109,7 @@ func (m *membership) followManager(ctx context.Context, known api.Peer, addr str
 		return false
 	}
 	m.log.Info("manager has a new address", "node_id", known.NodeID, "from", known.Addr, "to", addr)
-	if m.streams != nil {
+	if inRaft := m.streams != nil && len(m.quorum.Managers()) > 0; inRaft {
 		m.streams.Redirect(known, addr)
 		return true
 	}

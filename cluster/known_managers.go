@@ -39,15 +39,19 @@ type knownManagers struct {
 // managers; a worker's agent gets that list with every session.
 func (k *knownManagers) run(ctx context.Context) error {
 	for {
-		if err := k.record.setManagers(k.others()); err != nil {
-			k.log.Warn("cannot record managers", "err", err)
-		}
+		k.save(k.others())
 		if k.quorum == nil {
 			k.tryAdvertised(ctx)
 		}
 		if !loop.Sleep(ctx, recordInterval) {
 			return nil
 		}
+	}
+}
+
+func (k *knownManagers) save(managers []api.Peer) {
+	if err := k.record.setManagers(managers); err != nil {
+		k.log.Warn("cannot record managers", "err", err)
 	}
 }
 
@@ -108,12 +112,14 @@ func (k *knownManagers) tryAdvertised(ctx context.Context) {
 	}
 }
 
-// move makes a worker use a manager at an address where it has just answered.
+// move makes a node outside raft use a manager at an address where it has just answered. It records the address
+// at once, because a promoted node joins raft through the recorded ones.
 func (k *knownManagers) move(to api.Peer) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	managers := slices.DeleteFunc(k.inUse(), func(p api.Peer) bool { return p.NodeID == "" || p.NodeID == to.NodeID })
-	k.updateRemotes(append(managers, to))
+	outdated := func(p api.Peer) bool { return p.NodeID == "" || p.NodeID == to.NodeID }
+	k.updateRemotes(append(slices.DeleteFunc(k.inUse(), outdated), to))
+	k.save(append(slices.DeleteFunc(k.record.managers(), outdated), to))
 }
 
 // others returns the managers that this node knows, except itself.
