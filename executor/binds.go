@@ -63,7 +63,10 @@ func (v *containerVolumes) provideSources(ctx context.Context, c *Container) err
 	}
 	firstWrite := rec.Started.IsZero() && len(mounts.WritableSources(rec.Mounts)) > 0
 	if firstWrite && v.leader != nil {
-		if err := v.leader.ReportVolumes(ctx); err != nil {
+		if err := v.reportNewData(ctx); err != nil {
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
 			v.log.with(rec).Warn("cannot report bind mounts; will retry", "err", err)
 		}
 	}

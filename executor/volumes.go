@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"time"
 
 	cerrdefs "github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
@@ -20,6 +21,7 @@ import (
 	"satld/internal/host/zfs"
 	"satld/internal/model/events"
 	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/volume"
 )
 
@@ -84,11 +86,24 @@ func (v *containerVolumes) provide(ctx context.Context, c *Container, root strin
 	}
 	ofService := rec.TaskID != "" || rec.OneOff
 	if ofService && len(created) > 0 && v.leader != nil {
-		if err := v.leader.ReportVolumes(ctx); err != nil {
+		if err := v.reportNewData(ctx); err != nil {
 			v.log.Warn("cannot report new volumes: if the task fails soon, its successor may run without them", "task_id", rec.TaskID, "err", err)
 		}
 	}
 	return nil
+}
+
+// reportNewData tells the leader where a task is about to write. It outlasts a reconnection, because a task that
+// is removed before the next report leaves no trace of its data.
+func (v *containerVolumes) reportNewData(ctx context.Context) (err error) {
+	const firstPause, longestPause, patience = 100 * time.Millisecond, time.Second, 5 * time.Second
+	begun := time.Now()
+	for range loop.Attempts(ctx, firstPause, longestPause) {
+		if err = v.leader.ReportVolumes(ctx); err == nil || time.Since(begun) >= patience {
+			break
+		}
+	}
+	return err
 }
 
 // createVolumes returns the mounts of a container with the volumes that it has created or
