@@ -131,7 +131,7 @@ func (w *world) resolveNames() {
 // service to itself even while it is out of traffic. "tasks." lists the same endpoints without that rule.
 func (c *client) name() string {
 	name := c.s.name + "." + c.network.Name
-	if p := c.m.processAt(c.addr); p != nil && p.service == c.s && !p.routed {
+	if p := c.m.processAt(c.addr); p != nil && p.service != nil && p.service.name == c.s.name && !p.routed {
 		return "tasks." + name
 	}
 	return name
