@@ -39,6 +39,9 @@ func (s *service) checkRelease(tx store.ReadTx, stored *api.Service) {
 	if ran && status.State >= api.UpdateStatus_ROLLBACK_STARTED {
 		s.w.broken(sim.Released, "the rollback of %s runs its migration", s.name)
 	}
+	if ran && s.w.migrated[s.name] == spec[schedule.Version] {
+		return // its own migration has completed, and the next deploy has begun since the last check
+	}
 	migration, err := operator.JobSettings(job.Spec.Task.GetContainer().Env)
 	if err != nil || migration[schedule.Version] != spec[schedule.Version] {
 		s.w.broken(sim.Released, "%s has %v, and its migration %v: %v", s.name, spec, migration, err)
