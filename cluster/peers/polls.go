@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// returnRetry is the time between the polls of a silent node whose machine is back.
-const returnRetry = time.Second
+// A silent node whose machine is back is polled every returnRetry, for returnWindow.
+const returnRetry, returnWindow = time.Second, 30 * time.Second
 
 // poll is the state of the requests to one node.
 type poll struct {
@@ -17,6 +17,7 @@ type poll struct {
 	busy   bool // it is in the queue, or has yet to answer
 	timer  *time.Timer
 	phase  time.Time // its polls are a multiple of the interval after this
+	back   time.Time // when its machine last returned
 	last   Report    // its last answer
 }
 
@@ -50,7 +51,7 @@ func (p *polls) schedule(ctx context.Context, n *observed, wanted bool) {
 		return
 	}
 	wait := time.Until(n.seen.asked.Add(p.settings.Interval))
-	if n.seen.returned && silent(p.settings, n.seen) {
+	if n.seen.returned && silent(p.settings, n.seen) && time.Since(n.poll.back) < returnWindow {
 		// The first poll can fail on a connection attempt from the time when the machine was away.
 		wait = min(wait, time.Until(n.seen.asked.Add(returnRetry)))
 	} else if n.seen.returned || n.seen.unheard {

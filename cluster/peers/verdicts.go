@@ -127,6 +127,7 @@ func (v *verdicts) setSuspects(suspects map[string]bool) {
 			if v.suspects[id] != suspects[id] {
 				if n := v.touch(id); !suspects[id] && n.poll.wanted {
 					n.seen.asked, n.seen.returned = time.Time{}, true
+					n.poll.back = time.Now()
 				}
 			}
 		}
