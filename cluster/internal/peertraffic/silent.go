@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/moby/swarmkit/v2/api"
+
 	"satld/cluster/internal/rpc"
 	"satld/internal/util/loop"
 )
@@ -41,11 +43,23 @@ func (s *silentManagers) set(addr string, silent bool) {
 	s.changed.Notify()
 }
 
+// keep forgets all addresses but those of the managers.
+func (s *silentManagers) keep(managers map[api.Peer]int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	kept := make(map[string]bool, len(managers))
+	for m := range managers {
+		kept[m.Addr] = s.addrs[m.Addr]
+	}
+	s.addrs = kept
+}
+
 // pingManagers keeps t.silent up to date until ctx is done.
 func (t *Exchange) pingManagers(ctx context.Context) {
 	for begun := time.Now(); loop.Sleep(ctx, managerInterval-time.Since(begun)); {
 		begun = time.Now()
 		managers := t.Remotes.Weights()
+		t.silent.keep(managers)
 		hasChoice := len(managers) > 1
 		var pings sync.WaitGroup
 		for manager := range managers {
