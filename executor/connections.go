@@ -98,7 +98,7 @@ func keepsClients(choice condition.Choice, rec Record) bool {
 
 // closeConnections closes each connection when outlier.Closer says so, until its limit or until the task is needed again.
 func (r *run) closeConnections(ctx context.Context) error {
-	rec, table := r.c.record(), r.backends.table
+	rec := r.c.record()
 	closer, closed := outlier.Closer{Since: time.Now(), Limit: stop.DrainLimit}, 0
 	if !rec.DrainFollows {
 		closer.Limit = rec.Drain
@@ -109,7 +109,7 @@ func (r *run) closeConnections(ctx context.Context) error {
 		}
 	}()
 	for {
-		sample, err := r.probes.sampler.Sockets(ctx, rec.RuntimeID())
+		clients, err := r.clients(ctx, rec)
 		_, replaced := r.standing()
 		if replaced && sockets.Transient(err) && loop.Sleep(ctx, resampleAfter) {
 			r.log.with(rec).Warn("cannot list connections of withdrawn task; retrying", "err", err)
@@ -118,8 +118,6 @@ func (r *run) closeConnections(ctx context.Context) error {
 		if err != nil || !replaced {
 			return err
 		}
-		table.SetListeners(rec.ID, sample.Listeners)
-		clients := slices.DeleteFunc(sample.Conns, func(c sockets.Conn) bool { return !r.isClient(r.c, rec, c) })
 		closer.Busy = r.c.record().Load == condition.Busy
 		due, last := closer.Due(clients, time.Now())
 		if closed += len(due); len(due) > 0 {
@@ -141,14 +139,24 @@ func (r *run) closeConnections(ctx context.Context) error {
 // closeUnused closes the connections that are no part of the task's load. Their next request would hang with it.
 func (r *run) closeUnused(ctx context.Context) {
 	rec := r.c.record()
-	sample, err := r.probes.sampler.Sockets(ctx, rec.RuntimeID())
-	unused := slices.DeleteFunc(sample.Conns, func(c sockets.Conn) bool { return !r.isClient(r.c, rec, c) || !outlier.Unused(c, load.Patience) })
+	clients, err := r.clients(ctx, rec)
+	unused := slices.DeleteFunc(clients, func(c sockets.Conn) bool { return !outlier.Unused(c, load.Patience) })
 	if len(unused) > 0 {
 		err = r.probes.sampler.Drop(ctx, rec.RuntimeID(), unused)
 	}
 	if err != nil && ctx.Err() == nil {
 		r.log.with(rec).Warn("cannot close unused connections of withdrawn task", "err", err)
 	}
+}
+
+// clients samples the task's sockets, and returns the connections of its clients. The traffic table gets its listeners.
+func (r *run) clients(ctx context.Context, rec Record) ([]sockets.Conn, error) {
+	sample, err := r.probes.sampler.Sockets(ctx, rec.RuntimeID())
+	if err != nil {
+		return nil, err
+	}
+	r.backends.table.SetListeners(rec.ID, sample.Listeners)
+	return slices.DeleteFunc(sample.Conns, func(c sockets.Conn) bool { return !r.isClient(r.c, rec, c) }), nil
 }
 
 // isClient reports whether a connection could as well lead to another task. That of a probe or of a task of the same service
