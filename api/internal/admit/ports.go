@@ -96,10 +96,10 @@ func (k *Checker) portWarnings(spec *swarm.ServiceSpec, current *api.Service) []
 		if name, taken := containers[key]; taken {
 			warnings = append(warnings, fmt.Sprintf("port %d/%s is published by container %s on node %s: new connections there may reach the container instead of service %s",
 				p.PublishedPort, key.proto, name, k.NodeName, spec.Name))
-		} else if k.PortBusy(key.proto, p.PublishedPort) && key.proto == "tcp" && expectsHeader(spec) {
+		} else if busy := k.PortBusy(key.proto, p.PublishedPort); busy && key.proto == "tcp" && expectsHeader(spec) {
 			warnings = append(warnings, fmt.Sprintf("port %d/%s is in use by a process on node %s: new connections there reach that process and not service %s, because satld cannot listen on the port",
 				p.PublishedPort, key.proto, k.NodeName, spec.Name))
-		} else if k.PortBusy(key.proto, p.PublishedPort) {
+		} else if busy {
 			warnings = append(warnings, fmt.Sprintf("port %d/%s is in use by a process on node %s: while service %s publishes it, new connections reach the service and not that process",
 				p.PublishedPort, key.proto, k.NodeName, spec.Name))
 		}
