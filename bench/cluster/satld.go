@@ -51,7 +51,13 @@ func (s *satld) invitation() invitation { return s.join }
 
 func (s *satld) process() process { return s.pid }
 
-func (s *satld) record(ctx context.Context, name string) func() { return s.profiles.Record(ctx, name) }
+func (s *satld) record(ctx context.Context, name string) func() {
+	stopManager, stopWorkers := s.profiles.Record(ctx, name), s.profiles.RecordSelf(name+"-workers")
+	return func() {
+		stopWorkers()
+		stopManager()
+	}
+}
 
 func (s *satld) create(ctx context.Context, i, replicas int) error {
 	spec := swarm.ServiceSpec{

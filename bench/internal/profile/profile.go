@@ -4,6 +4,7 @@
 package profile
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime/pprof"
 	"time"
 
 	"satld/internal/util/loop"
@@ -69,6 +71,22 @@ func (d Daemon) Record(ctx context.Context, name string) (stop func()) {
 	}
 }
 
+// RecordSelf saves this process's own CPU profile as NAME-cpu.pprof, and its heap at the end as NAME-heap.pprof.
+func (d Daemon) RecordSelf(name string) (stop func()) {
+	if d.Dir == "" {
+		return func() {}
+	}
+	var cpu, heap bytes.Buffer
+	startErr := pprof.StartCPUProfile(&cpu)
+	return func() {
+		pprof.StopCPUProfile()
+		err := errors.Join(startErr, pprof.WriteHeapProfile(&heap))
+		if err = errors.Join(err, d.write(name+"-cpu", cpu.Bytes()), d.write(name+"-heap", heap.Bytes())); err != nil {
+			log.Printf("save the profiles of %s: %v", name, err)
+		}
+	}
+}
+
 // Snapshot saves the heap after a collection as NAME-heap.pprof, and the goroutines as NAME-goroutine.pprof.
 func (d Daemon) Snapshot(ctx context.Context, name string) error {
 	if d.Dir == "" {
@@ -84,6 +102,10 @@ func (d Daemon) save(ctx context.Context, profile, name string) error {
 	if err != nil {
 		return err
 	}
+	return d.write(name, data)
+}
+
+func (d Daemon) write(name string, data []byte) error {
 	if err := os.MkdirAll(d.Dir, 0o750); err != nil {
 		return err
 	}
