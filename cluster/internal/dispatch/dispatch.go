@@ -66,6 +66,7 @@ type term struct {
 	nodes       map[string]*node
 	heard       time.Time // of the last heartbeat of another node
 	reconnected time.Time // of the last one that ended a silence of all other nodes
+	checking    int       // the checks of addresses that are under way
 }
 
 // Start accepts calls until ctx is done. The channel is closed when all work has ended.

@@ -17,6 +17,8 @@ const (
 	reachInterval, reachTimeout = 15 * time.Second, 4 * time.Second
 	// unreachableAfter is how many checks in a row must fail.
 	unreachableAfter = 3
+	// maxChecks bounds the checks under way. In a stall each one loses its connection, and the handshakes of all would prolong it.
+	maxChecks = 32
 )
 
 // Nodes calls nodes at their addresses.
@@ -45,10 +47,11 @@ func (r reach) status() api.NodeStatus {
 // a lost node is never called unreachable. The caller holds the lock.
 func (t *term) checkReach(n *node) {
 	begun, addr := time.Now(), n.instance.Addr
-	if addr == "" || begun.Before(n.reach.due) {
+	if addr == "" || begun.Before(n.reach.due) || t.checking >= maxChecks {
 		return
 	}
 	n.reach.due = begun.Add(reachTimeout)
+	t.checking++
 	t.checks.Go(func() {
 		ctx, cancel := context.WithTimeout(t.ctx, reachTimeout)
 		defer cancel()
@@ -56,6 +59,7 @@ func (t *term) checkReach(n *node) {
 
 		t.mu.Lock()
 		defer t.mu.Unlock()
+		t.checking--
 		if n.session == nil || n.instance.Addr != addr || t.ctx.Err() != nil {
 			return
 		}
