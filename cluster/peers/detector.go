@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -249,7 +250,9 @@ func (d *Detector) answers(ctx context.Context, p Peer, roundTrip time.Duration)
 		if d.holdUp != nil {
 			d.holdUp()
 		}
-		// If this process was held up, it may not have sent the knock or read the answer.
+		// If this process was held up, it may not have sent the knock or read the answer. A timer's goroutine
+		// overtakes those that wait for a CPU, so it queues behind them first.
+		runtime.Gosched()
 		if time.Since(begun) < 2*knockInterval {
 			left--
 		}
