@@ -200,7 +200,7 @@ func (s *ReportSequence) Recent(own func() ([]traffic.Backend, <-chan struct{}))
 func (r Report) sameFor(other Report, matters func(taskID string) bool) bool {
 	for _, tasks := range []map[string]State{r.Tasks, other.Tasks} {
 		for id := range tasks {
-			if !r.sameTask(other, id) && matters(id) {
+			if matters(id) && !r.sameTask(other, id) {
 				return false
 			}
 		}

@@ -108,11 +108,13 @@ func (r *Reporter) recipients(report, published Report) set[recipient] {
 	for _, addr := range r.Managers() {
 		all[recipient{managerAddr: addr}] = true
 	}
-	if r.Peers == nil || !r.Sequence.urgent(report, published) {
+	if r.Peers == nil || report.Seq == published.Seq {
 		return all
 	}
-	for _, id := range r.Peers() {
-		all[recipient{nodeID: id}] = true
+	if ids := r.Peers(); len(ids) > 0 && r.Sequence.urgent(report, published) {
+		for _, id := range ids {
+			all[recipient{nodeID: id}] = true
+		}
 	}
 	return all
 }

@@ -193,19 +193,23 @@ func (t *Exchange) findAbsent(ctx context.Context, nodes []peers.Peer) map[strin
 	t.absences.mu.Lock()
 	was, matters := maps.Clone(t.absences.absent), len(t.absences.recent) > 0
 	t.absences.mu.Unlock()
+	if len(was) == 0 && !matters {
+		return nil
+	}
 	absent := make(map[string]bool, len(was))
 	for id := range was {
 		absent[id] = false // unless it is still a member
 	}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
-	for _, p := range nodes {
+	for i := range nodes {
+		p := &nodes[i] // a copy would escape to the heap
 		unreachable := p.ID != t.Self && t.Observer.Unreachable(p.ID)
 		if !was[p.ID] && (!unreachable || !matters) {
 			continue
 		}
 		asking.Go(func() {
-			is := (unreachable || !t.confirms(ctx, p)) && t.machineRuns(ctx, p)
+			is := (unreachable || !t.confirms(ctx, *p)) && t.machineRuns(ctx, *p)
 			mu.Lock()
 			defer mu.Unlock()
 			absent[p.ID] = is

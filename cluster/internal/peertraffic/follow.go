@@ -5,7 +5,6 @@ package peertraffic
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/remotes"
@@ -100,7 +99,12 @@ func (t *Exchange) managerLost(addr string) bool {
 		return true
 	}
 	page, _ := t.Applied.Get()
-	return addr != "" && slices.ContainsFunc(page.Nodes, func(p peers.Peer) bool { return p.Addr == addr && t.Observer.Unreachable(p.ID) })
+	for i := range page.Nodes { // each read of the directory gets here, and peers are too large to copy
+		if p := &page.Nodes[i]; p.Addr == addr && t.Observer.Unreachable(p.ID) {
+			return addr != ""
+		}
+	}
+	return false
 }
 
 // untilLost returns a context that ends when a node stops answering. A read of a directory waits for the next
