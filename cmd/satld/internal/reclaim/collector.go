@@ -22,6 +22,8 @@ const (
 	checkInterval = 5 * time.Second
 	// reviewInterval is the time between two reviews while nothing changes on this node.
 	reviewInterval = 10 * time.Minute
+	// reviewPause is the wait after a review, as a multiple of its duration. The leader reads all tasks for it.
+	reviewPause = 100
 	// retryInterval is the wait after a collection that has not freed enough, unless something changes.
 	retryInterval = time.Minute
 	// maxStall is how long an arriving image waits for one collection.
@@ -69,6 +71,7 @@ type Collector struct {
 	pin      pin
 	deploys  uint64
 	reviewed time.Time
+	rested   time.Time // until then, only a collection makes a review
 	failed   time.Time // when a collection last failed to make room; zero if there is room
 }
 
@@ -124,7 +127,7 @@ func (c *Collector) pass(ctx context.Context) {
 	deploys := c.cfg.Deploys()
 	changed := c.changed.Swap(false) || deploys != c.deploys
 	c.deploys = deploys
-	if changed || time.Since(c.reviewed) >= reviewInterval {
+	if (changed || time.Since(c.reviewed) >= reviewInterval) && !time.Now().Before(c.rested) {
 		c.review(ctx)
 	}
 	if changed {
@@ -154,12 +157,14 @@ func (c *Collector) review(ctx context.Context) imageuse.Review {
 	for _, id := range c.cfg.InUse() {
 		c.cfg.Ledger.Use(id, time.Now())
 	}
+	begun := time.Now()
 	r, err := c.cfg.Images.Review(ctx)
 	if err != nil {
 		c.cfg.Log.Debug("cannot ask which images services need", "err", err)
 		c.reviewed = time.Time{} // the next pass retries
 	} else {
 		c.reviewed = time.Now()
+		c.rested = c.reviewed.Add(min(reviewPause*time.Since(begun), retryInterval))
 	}
 	if err := c.cfg.Ledger.Save(); err != nil {
 		c.cfg.Log.Debug("cannot record when images were used", "err", err) // the status reports a full disk
