@@ -208,7 +208,7 @@ func mayBeBusy(t *api.Task) bool {
 // outdated tasks, then those on the node with most tasks of this service, then the newest. keepNeeded overrules
 // that for a task on which clients depend.
 func (s *snapshot) surplusSlots() map[slotKey]bool {
-	if isGlobal(s.Service) {
+	if isGlobal(s.Service) || uint64(len(s.slots)) <= s.replicas() {
 		return nil
 	}
 	var all []*candidate
