@@ -14,12 +14,15 @@ import (
 // of earlier releases overwrite that field with each status. So a condition is never older than its status.
 
 // Of returns the condition of a task according to its status.
-func Of(t *api.Task) (c Condition) {
+func Of(t *api.Task) Condition {
 	switch s := t.Status.AppliedBy; {
 	case s == "{}": // as for most tasks
 		return Condition{}
-	case In(&t.Status) && json.Unmarshal([]byte(s), &c) == nil:
-		return c
+	case In(&t.Status):
+		var c Condition // it escapes to the heap, which the other cases avoid
+		if json.Unmarshal([]byte(s), &c) == nil {
+			return c
+		}
 	}
 	return fromText(&t.Status)
 }
