@@ -95,3 +95,34 @@ func TestMakeRoom(t *testing.T) {
 		})
 	}
 }
+
+// slowLeader counts reviews, which each take a time.
+type slowLeader struct {
+	*node
+	takes   time.Duration
+	reviews int
+}
+
+func (l *slowLeader) Review(context.Context) (imageuse.Review, error) {
+	l.reviews++
+	time.Sleep(l.takes)
+	return imageuse.Review{}, nil
+}
+
+func TestOnlySlowReviewsPause(t *testing.T) {
+	for takes, want := range map[time.Duration]int{10 * time.Millisecond: 20, time.Second: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			leader, log := &slowLeader{node: &node{free: 50}, takes: takes}, slog.New(slog.DiscardHandler)
+			var deploys uint64
+			collector := New(Config{
+				Images: leader, Disk: leader, Ledger: imageuse.Open(filepath.Join(t.TempDir(), "use.json"), log),
+				InUse: func() []string { return nil }, Deploys: func() uint64 { deploys++; return deploys }, Log: log,
+			})
+			ctx, cancel := context.WithTimeout(t.Context(), 20*checkInterval)
+			defer cancel()
+			if err := collector.Run(ctx); err != nil || leader.reviews != want {
+				t.Errorf("%d reviews of %v each, want %d: %v", leader.reviews, takes, want, err)
+			}
+		})
+	}
+}
