@@ -4,6 +4,7 @@ package main
 
 import (
 	"encoding/binary"
+	"io"
 	"log"
 	"net/http"
 )
@@ -18,7 +19,11 @@ func serveGRPC(srv *http.Server, host string) {
 	message := append(binary.AppendUvarint([]byte{hostnameField}, uint64(len(host))), host...)
 	uncompressed := []byte{0}
 	frame := append(binary.BigEndian.AppendUint32(uncompressed, uint32(len(message))), message...)
-	http.HandleFunc("/grpc.testing.TestService/UnaryCall", func(w http.ResponseWriter, _ *http.Request) {
+	http.HandleFunc("/grpc.testing.TestService/UnaryCall", func(w http.ResponseWriter, r *http.Request) {
+		// grpc-go fails a call that it repeats after a GOAWAY if the answer overtakes the request's message.
+		if _, err := io.Copy(io.Discard, r.Body); err != nil {
+			log.Print(err)
+		}
 		if !works() {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return
