@@ -123,6 +123,7 @@ func TestOtherCommandsEndADeploy(t *testing.T) {
 	}{
 		"update":          {func(s shop) { s.updateEach(0, specsOf("web:3")...) }, satl.DeploySuperseded},
 		"earlier client":  {func(s shop) { s.deploy(stacks.Step{}, "worker:3") }, satl.DeploySuperseded},
+		"its rollback":    {func(s shop) { s.rollBack(1) }, satl.DeploySuperseded},
 		"removal":         {func(s shop) { s.remove("web") }, satl.DeploySuperseded},
 		"stop":            {scale(0), satl.DeploySuperseded},
 		"scaling":         {scale(2), satl.DeployDone},
@@ -138,6 +139,29 @@ func TestOtherCommandsEndADeploy(t *testing.T) {
 			s.report(id, serves, c.want)
 		})
 	}
+}
+
+// A job that is rolled back starts no run, which must not count as the migration that a service waits for.
+func TestRollbackOfAJobEndsADeploy(t *testing.T) {
+	withJob := func(images string) []*api.ServiceSpec {
+		specs := depending(images, "migrate:service_completed_successfully")
+		specs[1].Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{MaxConcurrent: 1, TotalCompletions: 1}}
+		return specs
+	}
+	s := newShop(t)
+	s.must(s.send(stacks.Step{}, withJob("web:1 migrate:1")))
+	s.settle()
+	id := s.start(deploys.Deploy{}, withJob("web:2 migrate:2"))
+	s.report(id, serves, satl.DeployRunning)
+	s.revert("migrate")
+	s.report(id, serves, satl.DeploySuperseded)
+}
+
+func TestDeployAfterARollback(t *testing.T) {
+	s := newShop(t)
+	s.deploy(stacks.Step{}, "worker:3")
+	s.rollBack(1)
+	s.report(s.start(deploys.Deploy{}, depending("web:2 worker:2", afterWorker)), serves, satl.DeployDone)
 }
 
 func TestRefusedLaterWriteChangesNothing(t *testing.T) {

@@ -119,6 +119,9 @@ func (s *Stack) Ended(d *deploys.Deploy) (runs []deploys.Run) {
 // Overtaken returns what another command has done to a service of a running deploy, or "". The deploy must then end:
 // its next write, or undoing it, would overrule that command.
 func (s *Stack) Overtaken(d *deploys.Deploy) string {
+	if s.rolledBackSince(max(d.Base, d.Release)) {
+		return "the stack was rolled back" // by a client that writes the steps itself, so Plan has not seen it
+	}
 	for _, it := range d.Items {
 		now := s.Mark(it.Name)
 		switch {
@@ -129,9 +132,16 @@ func (s *Stack) Overtaken(d *deploys.Deploy) string {
 			return "service " + it.Name + " was removed"
 		case now.ID != it.Known.ID, s.updatedSince(it.Name, it.Known.Revision):
 			return "another update of service " + it.Name + " has replaced this one"
+		case now.Revision > it.Known.Revision && isJob(&s.live[it.Name].Spec):
+			return "job " + it.Name + " was rolled back" // which starts no run, so the job would count as completed
 		}
 	}
 	return ""
+}
+
+// rolledBackSince reports whether a rollback of the whole stack has followed a release.
+func (s *Stack) rolledBackSince(number uint64) bool {
+	return s.last(func(r *Release) bool { return r.Number > number && r.Returns != 0 && !r.Undo }) != nil
 }
 
 // updatedSince reports whether a service has a later revision that is no rollback.
