@@ -54,7 +54,8 @@ func (in Input) isComing(tx store.ReadTx, svc *api.Service, known map[string]boo
 	d := Of(other)
 	runs := d.Job && slices.ContainsFunc(other.Tasks, func(t *api.Task) bool { return t.Status.State <= api.TaskStateRunning })
 	arrived := (d.Job || d.Serving > 0) && in.Now.Sub(d.Since) < stepLimit
-	known[svc.ID] = d.State == satl.Updating || d.State == satl.Healthy && (runs || arrived)
+	starts := d.State == satl.Updating && (d.Job || d.Desired > 0) // the rollout of a stopped service can be held for ever
+	known[svc.ID] = starts || d.State == satl.Healthy && (runs || arrived)
 	return known[svc.ID]
 }
 

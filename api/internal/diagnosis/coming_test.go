@@ -13,6 +13,7 @@ import (
 
 	"satld/api/satl"
 	"satld/healthcheck"
+	"satld/internal/model/rolloutstate"
 	"satld/orchestrator"
 )
 
@@ -51,8 +52,13 @@ func TestSlowFirstDeploy(t *testing.T) {
 		}, satl.Updating},
 		"its database crashes":        {func(migrate, db *world) { migrate.awaits("db"); db.failed(crashed, 3) }, satl.Down},
 		"its database is scaled to 0": {func(migrate, db *world) { migrate.awaits("db"); db.Service.Spec.GetReplicated().Replicas = 0 }, satl.Down},
-		"its database is missing":     {func(migrate, _ *world) { migrate.awaits("typo") }, satl.Down},
-		"a cycle":                     {func(migrate, db *world) { migrate.awaits("db"); db.awaits("migrate") }, satl.Down},
+		"its stopped database holds canaries": {func(migrate, db *world) {
+			migrate.awaits("db")
+			db.Service.Spec.GetReplicated().Replicas = 0
+			db.Service.UpdateStatus = rolloutstate.State{Phase: rolloutstate.AwaitingPromotion, StartedAt: db.Now}.Status()
+		}, satl.Down},
+		"its database is missing": {func(migrate, _ *world) { migrate.awaits("typo") }, satl.Down},
+		"a cycle":                 {func(migrate, db *world) { migrate.awaits("db"); db.awaits("migrate") }, satl.Down},
 	} {
 		t.Run(name, func(t *testing.T) {
 			web, migrate, db := newWorld(), newWorld(), newWorld()
