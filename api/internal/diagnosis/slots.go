@@ -79,6 +79,15 @@ func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 			i = j
 		}
 	}
+	if awaitsTurn(tasks[i], in.Now) {
+		// The task that still runs in its place says more about an outage.
+		runsInVain := func(t *api.Task) bool {
+			return t.DesiredState == api.TaskStateRunning && t.Status.State == api.TaskStateRunning && !liveness.Absent(t) && !in.serves(t)
+		}
+		if j := slices.IndexFunc(tasks, runsInVain); j >= 0 {
+			i = j
+		}
+	}
 	s.task = tasks[i]
 	for _, t := range tasks {
 		if s.changed = loop.Later(s.changed, changed(t)); in.serves(t) {

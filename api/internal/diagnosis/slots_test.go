@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/taskstate"
+	"satld/swarmspec"
 )
 
 func TestPreparedTaskEndsRejections(t *testing.T) {
@@ -32,6 +33,19 @@ func TestPreparedTaskEndsRejections(t *testing.T) {
 		s, _ := in.slotOf([]*api.Task{next, before})
 		if s.failingSince.IsZero() == c.failing || (s.failed != nil) != c.failing {
 			t.Errorf("%s: failing since %v because of %v, want failing: %t", name, s.failingSince, s.failed, c.failing)
+		}
+	}
+}
+
+func TestPreparedTaskHidesNoBrokenOne(t *testing.T) {
+	var in Input
+	in.Service, in.Now = &api.Service{}, time.Now()
+	next := &api.Task{ID: "next", Slot: 1, DesiredState: api.TaskStateReady, Status: api.TaskStatus{State: api.TaskStateReady}}
+	for ready, want := range map[string]string{"true": "next", "false": "old"} {
+		old := &api.Task{ID: "old", Slot: 1, DesiredState: api.TaskStateRunning, Status: api.TaskStatus{State: api.TaskStateRunning}}
+		old.Annotations.Labels = map[string]string{swarmspec.ReadyLabel: ready}
+		if s, _ := in.slotOf([]*api.Task{next, old}); s.task.ID != want {
+			t.Errorf("the old task is ready: %s; the slot shows task %s, want %s", ready, s.task.ID, want)
 		}
 	}
 }
