@@ -157,7 +157,7 @@ func taskGuides(d *harness.Daemon) {
 
 	page = harness.ReadTutorial(d, "guides/ports.md")
 	deployWith(page, firstYAML(d.T, "ports.md"))
-	done(page, "Open the firewall") // lines of pf.conf
+	done(page)
 
 	page = harness.ReadTutorial(d, "guides/maintenance.md")
 	for _, title := range []string{"Restart", "Stop for a while", "Take one task out of traffic"} {
