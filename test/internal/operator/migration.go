@@ -17,6 +17,9 @@ const EnvMigrates = "MIGRATES"
 
 const labelAfter = "satl.start.after"
 
+// MigrationRetries is how often a failed migration is repeated.
+const MigrationRetries = 3
+
 // MigrationName returns the name of the job that migrates a service.
 func MigrationName(service string) string { return service + "-migration" }
 
@@ -27,7 +30,7 @@ func (o *Operator) migrationSpec(service string, s schedule.Service) swarm.Servi
 		Mode:        swarm.ServiceMode{ReplicatedJob: &swarm.ReplicatedJob{}},
 		TaskTemplate: swarm.TaskSpec{
 			ContainerSpec: &swarm.ContainerSpec{Image: o.Image(s), Env: []string{EnvRevision + "=" + s.String(), EnvMigrates + "=" + service}},
-			RestartPolicy: &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionOnFailure, MaxAttempts: new(uint64(3))},
+			RestartPolicy: &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionOnFailure, MaxAttempts: new(uint64(MigrationRetries))},
 		},
 	}
 }

@@ -5,6 +5,7 @@ package world
 import (
 	"time"
 
+	"satld/test/internal/operator"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"
 )
@@ -33,4 +34,9 @@ func (p *process) checkMigrated() {
 	if w.readSpecs(); p.revision.Has(schedule.Migration) && w.migrated[s.name] < p.revision[schedule.Version] && !s.waived {
 		w.broken(sim.Migrated, "%v starts before its migration has completed", p)
 	}
+}
+
+// migrationWasRefused reports whether full disks may have taken all attempts of the migration that the service lacks.
+func (s *service) migrationWasRefused() bool {
+	return s.w.migrated[s.name] < s.spec[schedule.Version] && s.w.refusals() > operator.MigrationRetries
 }

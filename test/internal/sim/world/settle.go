@@ -150,6 +150,9 @@ func (s *service) explains(d satl.Diagnosis) bool {
 	if d.Problem.Job != "" && s.w.nodesFor(schedule.Default) == 0 {
 		return true // no node takes its migration
 	}
+	if d.Problem.Job != "" && d.Problem.Kind == satl.Waiting && s.migrationWasRefused() {
+		return true
+	}
 	staysBroken := func(p *process) bool { return p.needsRestart() && p.revision.Has(schedule.Unroute) }
 	if slices.ContainsFunc(s.running(), staysBroken) {
 		return true // the operator wants no restart
@@ -167,7 +170,8 @@ func (s *service) explains(d satl.Diagnosis) bool {
 			return s.lacksRoom(spec)
 		case satl.Waiting, satl.RequiredDown:
 			db := s.w.serviceNamed("db")
-			return db == nil || !slices.ContainsFunc(db.processes, func(p *process) bool { return p.routed })
+			dbDown := db == nil || !slices.ContainsFunc(db.processes, func(p *process) bool { return p.routed })
+			return dbDown && d.Problem.Job == "" // its absence explains no failed migration
 		case satl.Withdrawn:
 			return slices.ContainsFunc(s.running(), (*process).unready)
 		case satl.PortClosed:
