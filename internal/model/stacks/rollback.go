@@ -116,16 +116,19 @@ func (s *Stack) consistsOf(r *Release, specs map[string]*api.ServiceSpec) bool {
 // jobsOfReturning returns the jobs that the undone services wait for, as they were released with them. A service returns
 // to its last revision that worked, which can be older than its job's. Its file would then run an old migration again.
 func (s *Stack) jobsOfReturning(d *deploys.Deploy) map[string]*api.ServiceSpec {
+	returning := slices.DeleteFunc(slices.Clone(d.Items), func(it *deploys.Item) bool { return !it.Applied() || it.Before.Absent })
+	labels := s.labels()
+	for _, it := range returning {
+		labels[it.Name] = it.Before.Spec.Annotations.Labels
+	}
+	undone := depends.NewGraph(s.Name, labels)
 	jobs := map[string]*api.ServiceSpec{}
-	for _, it := range d.Items {
-		if !it.Applied() || it.Before.Absent {
-			continue
-		}
+	for _, it := range returning {
 		release := s.releaseOf(it.Name, it.Before.Spec.ServiceSpec, d.Base)
 		if release == nil {
 			continue
 		}
-		for _, name := range s.awaitedBy(d, it) {
+		for _, name := range s.awaitedBy(d, it, undone) {
 			spec := s.Spec(release, name)
 			if spec != nil && isJob(spec) && s.revisionOf(release, name).Outcome != revision.Failed {
 				jobs[name] = spec
@@ -136,15 +139,14 @@ func (s *Stack) jobsOfReturning(d *deploys.Deploy) map[string]*api.ServiceSpec {
 }
 
 // awaitedBy returns the services that an item waits for, now or once it is undone. It leaves out those that others have deployed since.
-func (s *Stack) awaitedBy(d *deploys.Deploy, it *deploys.Item) (names []string) {
+func (s *Stack) awaitedBy(d *deploys.Deploy, it *deploys.Item, undone depends.Graph) (names []string) {
 	for _, w := range it.Waits {
 		names = append(names, w.Name)
 	}
-	labels := s.labels()
-	labels[it.Name] = it.Before.Spec.Annotations.Labels
 	base := s.Numbered(d.Base)
-	for _, on := range depends.NewGraph(s.Name, labels)[it.Name] {
-		untouched := base != nil && equivalent(s.Spec(base, on.Name), &s.live[on.Name].Spec)
+	for _, on := range undone[it.Name] {
+		svc, exists := s.live[on.Name] // the deploy may have removed it
+		untouched := exists && base != nil && equivalent(s.Spec(base, on.Name), &svc.Spec)
 		if untouched || d.Item(on.Name) != nil {
 			names = append(names, on.Name)
 		}
