@@ -36,9 +36,9 @@ var (
 	probes   = describe("satl_service_probes_total", "Judged probes of the service's tasks on this node, by result: pass, fail or error.", "service", "result")
 	duration = describe("satl_service_probe_duration_seconds", "Duration of the probes of the service's tasks on this node. A histogram.", "service")
 
-	diskSize  = describe("satl_disk_size_bytes", "Size of a volume on this node that containers have, unless it shares the space of the state directory. For that, volume is empty.", "volume")
-	diskFree  = describe("satl_disk_free_bytes", "Free space of the same.", "volume")
-	diskShort = describe("satl_disk_short", "1 if the same is short of space, by level: low or full; absent otherwise.", "volume", "level")
+	diskSize  = describe("satl_disk_size_bytes", "Size of the disk of the state directory, with an empty label, or of a volume in use that has its own space.", "volume")
+	diskFree  = describe("satl_disk_free_bytes", "Free space of each disk in satl_disk_size_bytes.", "volume")
+	diskShort = describe("satl_disk_short", "1 if such a disk is short of space, by level: low or full; absent otherwise.", "volume", "level")
 )
 
 // Describe implements prometheus.Collector. What Collect returns depends on the node's role.
