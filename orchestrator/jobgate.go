@@ -92,7 +92,7 @@ func (s *snapshot) jobGate() (gate jobGate) {
 
 // retried reports whether a job that has paused a rollout was deployed again. The rollout began at start.
 func (r jobRun) retried(start time.Time) bool {
-	if r.job == nil || r.givenUpAfter(start) {
+	if r.job == nil || r.abandonedAfter(start) {
 		return false
 	}
 	return r.written().After(start) && !r.failed()

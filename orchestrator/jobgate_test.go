@@ -197,3 +197,18 @@ func TestRollbackOfJobDoesNotResumeRollout(t *testing.T) {
 		s.onlyHas("v1")
 	})
 }
+
+// The operator was told that the update is paused, so it must not go on when the abandoned task ends well.
+func TestAbandonedRunDoesNotResumeRollout(t *testing.T) {
+	simulateStack(t, 2, runsOnce, nil, func(s *sim) {
+		s.writeJob("v2")
+		s.change(inStack("v2"))
+		time.Sleep(6 * time.Second)
+		s.changeJob("job", revision.Restore, inStack("v1"))
+		s.awaitPause("it was rolled back")
+		time.Sleep(5 * time.Minute)
+		s.onlyHas("v1")
+		s.writeJob("v2")
+		s.awaitServing("v2", 2)
+	})
+}

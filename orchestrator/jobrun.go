@@ -19,7 +19,7 @@ type jobRun struct {
 	// failure is the last task of a slot that has used up its attempts, or nil. The run may complete all the
 	// same, because a job is retried without a limit by default.
 	failure *api.Task
-	// givenUp has the tasks that had not completed when a rollback abandoned the run.
+	// givenUp has the tasks that have not completed, if a rollback has abandoned the run.
 	givenUp []*api.Task
 }
 
@@ -41,10 +41,13 @@ func (r jobRun) failed() bool { return r.failure != nil }
 // written returns when the job was last deployed, whether or not that has started a run.
 func (r jobRun) written() time.Time { return swarmspec.Time(r.job.Meta.UpdatedAt) }
 
-// givenUpAfter reports whether a rollback has abandoned the run after a time, before it had completed.
-func (r jobRun) givenUpAfter(at time.Time) bool {
-	return len(r.givenUp) > 0 && swarmspec.Time(r.job.UpdateStatus.CompletedAt).After(at)
+// abandonedAfter reports whether a rollback has abandoned the run after a time.
+func (r jobRun) abandonedAfter(at time.Time) bool {
+	return jobrun.Abandoned(r.job) && swarmspec.Time(r.job.UpdateStatus.CompletedAt).After(at)
 }
+
+// givenUpAfter is like abandonedAfter, for a run that has not completed.
+func (r jobRun) givenUpAfter(at time.Time) bool { return len(r.givenUp) > 0 && r.abandonedAfter(at) }
 
 // givenUpFor reports whether a rollback has abandoned the migration to the image of a service.
 func (r jobRun) givenUpFor(s *api.Service) bool {
