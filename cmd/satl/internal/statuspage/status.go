@@ -268,9 +268,14 @@ func (p *Page) AddProblem(problem *satl.Problem) {
 
 // addRequired adds the state of a required service, if that is known.
 func (p *Page) addRequired(r *satl.Required) {
-	if r != nil && r.State != "" {
-		p.Add("  ", fmt.Sprintf("%s is %s: %s", r.Name, r.State, r.Summary))
+	if r == nil || r.State == "" {
+		return
 	}
+	if r.State == satl.Healthy { // a stopped service is too, which would contradict the problem
+		p.Add("  ", r.Name+": "+r.Summary)
+		return
+	}
+	p.Add("  ", fmt.Sprintf("%s is %s: %s", r.Name, r.State, r.Summary))
 }
 
 func taskOf(p *satl.Problem) string {

@@ -60,3 +60,15 @@ func TestAgeOfLostNode(t *testing.T) {
 		}
 	}
 }
+
+func TestStoppedRequirementIsNotCalledHealthy(t *testing.T) {
+	for want, required := range map[string]satl.Required{
+		"  db: no task is desired\n": {Name: "db", State: satl.Healthy, Summary: "no task is desired"},
+		"  db is down: it crashes\n": {Name: "db", State: satl.Down, Summary: "it crashes"},
+	} {
+		var p Page
+		if p.addRequired(&required); p.String() != want {
+			t.Errorf("got %q, want %q", p.String(), want)
+		}
+	}
+}
