@@ -63,6 +63,7 @@ type Collector struct {
 	cfg     Config
 	wake    chan struct{}
 	changed atomic.Bool // the Ledger needs a review
+	claimed atomic.Bool // the same, but without a pause
 	waiting atomic.Bool // an arriving image waits for room
 	resting atomic.Bool // a collection has just failed to make room
 	passed  loop.Signal
@@ -71,7 +72,7 @@ type Collector struct {
 	pin      pin
 	deploys  uint64
 	reviewed time.Time
-	rested   time.Time // until then, only a collection makes a review
+	rested   time.Time // until then, only a claim or a collection makes a review
 	failed   time.Time // when a collection last failed to make room; zero if there is room
 }
 
@@ -81,7 +82,7 @@ func New(cfg Config) *Collector { return &Collector{cfg: cfg, wake: make(chan st
 // Claim implements imageuse.Observer. The review that follows sees the deploys before it, however fast they come.
 func (c *Collector) Claim(id string) {
 	c.cfg.Ledger.Claim(id, time.Now())
-	c.changed.Store(true)
+	c.claimed.Store(true)
 	loop.Nudge(c.wake)
 }
 
@@ -125,9 +126,12 @@ func (c *Collector) Run(ctx context.Context) error {
 
 func (c *Collector) pass(ctx context.Context) {
 	deploys := c.cfg.Deploys()
-	changed := c.changed.Swap(false) || deploys != c.deploys
+	claimed := c.claimed.Swap(false)
+	changed := c.changed.Swap(false) || claimed || deploys != c.deploys
 	c.deploys = deploys
-	if (changed || time.Since(c.reviewed) >= reviewInterval) && !time.Now().Before(c.rested) {
+	// A built image that enters and leaves the revisions within a pause would never count as deployed, and stay for ever.
+	pauses := !claimed && time.Now().Before(c.rested)
+	if (changed || time.Since(c.reviewed) >= reviewInterval) && !pauses {
 		c.review(ctx)
 	}
 	if changed {

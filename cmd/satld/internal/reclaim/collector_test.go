@@ -126,3 +126,19 @@ func TestOnlySlowReviewsPause(t *testing.T) {
 		})
 	}
 }
+
+func TestClaimEndsThePause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader, log := &slowLeader{node: &node{free: 50}, takes: time.Second}, slog.New(slog.DiscardHandler)
+		collector := New(Config{
+			Images: leader, Disk: leader, Ledger: imageuse.Open(filepath.Join(t.TempDir(), "use.json"), log),
+			InUse: func() []string { return nil }, Deploys: func() uint64 { return 0 }, Log: log,
+		})
+		time.AfterFunc(2*time.Second, func() { collector.Claim("built") })
+		ctx, cancel := context.WithTimeout(t.Context(), 4*checkInterval)
+		defer cancel()
+		if err := collector.Run(ctx); err != nil || leader.reviews != 2 {
+			t.Errorf("%d reviews, want one at the start and one for the claim: %v", leader.reviews, err)
+		}
+	})
+}
