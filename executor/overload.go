@@ -34,6 +34,7 @@ type gaugedProbe struct {
 	probe    probe.Probe
 	gauge    load.Gauge
 	late     *lateProbe // nil unless one runs
+	lastCall *lateProbe // the same; see load.LastCall
 }
 
 // lateProbe is an attempt that waits much longer than the others, beside them.
@@ -106,38 +107,33 @@ func (w *loadWatch) add(p *gaugedProbe, r probe.Result) {
 	mayOverlap := p.settings.Kind.Connects() || rec.Preset || rec.FailOpen
 	if load.SymptomOf(r) == load.TimedOut && mayOverlap {
 		p.gauge.AddTimeout(r)
-		w.probeLate(p, p.gauge.AddLate)
+		w.probeLate(&p.late, p.probe, max(load.Patience, p.gauge.Timeout), func(r probe.Result) {
+			p.gauge.AddLate(r)
+			w.publish(p, r)
+		})
 	} else {
 		p.gauge.Add(r)
 	}
 	w.publish(p, r)
 }
 
-// probeLate starts a late probe, unless one runs, and passes its result to add. w.mu must be held.
-func (w *loadWatch) probeLate(p *gaugedProbe, add func(probe.Result)) {
-	if p.late != nil {
+// probeLate starts an attempt in a slot, unless one runs there, and passes its result to add. w.mu must be held, and is for add.
+func (w *loadWatch) probeLate(slot **lateProbe, p probe.Probe, timeout time.Duration, add func(probe.Result)) {
+	if *slot != nil {
 		return
 	}
 	ctx, abandon := context.WithCancel(w.bg.ctx)
 	ended := make(chan struct{})
-	p.late = &lateProbe{abandon: abandon, ended: ended}
-	timeout := max(load.Patience, p.gauge.Timeout)
+	*slot = &lateProbe{abandon: abandon, ended: ended}
 	w.bg.Go(func() {
 		defer close(ended)
 		defer abandon()
-		r := p.probe.Attempt(ctx, timeout)
+		r := p.Attempt(ctx, timeout)
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		p.late = nil
-		if ctx.Err() != nil {
-			return
-		}
-		add(r)
-		w.publish(p, r)
-		wasBusy := w.c.record().Preset && time.Since(w.overloadAt) < overloadShown
-		if wasBusy && p.gauge.LateError(r) {
-			// Each timeout now counts as that error, and only a late probe can show that it has ended.
-			w.probeLate(p, p.gauge.AddRepeated)
+		*slot = nil
+		if ctx.Err() == nil {
+			add(r)
 		}
 	})
 }
@@ -150,7 +146,7 @@ func (w *loadWatch) abandonLate(last bool) (killed []*lateProbe) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.stopped = w.stopped || last
-	for _, late := range []*lateProbe{w.live.late, w.ready.late} {
+	for _, late := range []*lateProbe{w.live.late, w.live.lastCall, w.ready.late} {
 		if late != nil {
 			late.abandon()
 			killed = append(killed, late)
@@ -172,7 +168,7 @@ func (w *loadWatch) end(ctx context.Context) error {
 }
 
 // spares reports whether an unhealthy task keeps running, because it may yet turn out to be busy. Its successor
-// need not wait for that. w may be nil.
+// need not wait for that. Shortly before it is given up, it gets its last call. w may be nil.
 func (w *loadWatch) spares(rec Record) bool {
 	if w == nil || !rec.Preset || !rec.Phase.Passed() {
 		return false
@@ -183,7 +179,18 @@ func (w *loadWatch) spares(rec Record) bool {
 	if s := w.live.settings; s.ReplaceAfter > 0 {
 		patience = min(patience, time.Duration(s.ReplaceAfter-1)*s.Interval)
 	}
-	return !w.live.gauge.Hopeless(time.Now(), patience)
+	p, now := &w.live, time.Now()
+	if p.gauge.Hopeless(now, patience) {
+		return false
+	}
+	if p.gauge.Hopeless(now.Add(load.LastCall), patience) && p.late != nil && !w.stopped {
+		w.probeLate(&p.lastCall, p.probe, load.LastCall, func(r probe.Result) {
+			if r.Passed() {
+				w.add(p, r)
+			}
+		})
+	}
+	return true
 }
 
 // rulesOutQueue reports whether a probe shows that the task's clients would wait in vain. w may be nil.

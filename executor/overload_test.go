@@ -22,6 +22,7 @@ import (
 // slowServer passes at once until a time, and then answers with a status after a delay.
 type slowServer struct {
 	from    time.Time
+	hang    time.Duration // from then; it never answers the probes of that time
 	delay   time.Duration
 	status  string
 	waiting atomic.Int32
@@ -37,9 +38,13 @@ func (s *slowServer) Attempt(ctx context.Context, timeout time.Duration) probe.R
 	}
 	s.most.Store(max(s.waiting.Add(1), s.most.Load()))
 	defer s.waiting.Add(-1)
-	loop.Sleep(ctx, min(s.delay, timeout))
+	delay := s.delay
+	if r.Start.Before(s.from.Add(s.hang)) {
+		delay = time.Hour
+	}
+	loop.Sleep(ctx, min(delay, timeout))
 	r.End, r.Outcome = time.Now(), s.status
-	if s.delay > timeout {
+	if delay > timeout {
 		r.Outcome = "timed_out"
 	}
 	if r.Outcome != "200" {
@@ -57,16 +62,17 @@ func TestLateProbe(t *testing.T) {
 	)
 	for _, c := range []struct {
 		name, status       string
-		delay              time.Duration
+		hang, delay        time.Duration
 		noPreset, withCalm bool
 		want               [3]string // after 15 s, 40 s and 10 minutes
 		atOnce             int32
 	}{
 		{name: "a short queue", status: "200", delay: 5 * time.Second, want: [3]string{serves, serves, serves}, atOnce: 2},
-		{name: "a long one", status: "200", delay: 28 * time.Second, want: [3]string{relieved, serves, serves}, atOnce: 2},
+		{name: "a long one", status: "200", delay: 28 * time.Second, want: [3]string{relieved, serves, serves}, atOnce: 3},
+		{name: "a queue after a hang", status: "200", hang: 20 * time.Second, delay: 5 * time.Second, want: [3]string{relieved, serves, serves}, atOnce: 3},
 		{name: "beside a calm task", status: "200", delay: 20 * time.Second, withCalm: true, want: [3]string{relieved, withdrawn, withdrawn}, atOnce: 2},
 		{name: "slow errors", status: "500", delay: 5 * time.Second, want: [3]string{stopped, stopped, stopped}, atOnce: 2},
-		{name: "a deadlock", delay: time.Hour, want: [3]string{relieved, stopped, stopped}, atOnce: 2},
+		{name: "a deadlock", delay: time.Hour, want: [3]string{relieved, stopped, stopped}, atOnce: 3},
 		{name: "only 503", status: "503", want: [3]string{relieved, stopped, stopped}, atOnce: 1},
 		{name: "no preset", status: "200", delay: 5 * time.Second, noPreset: true, want: [3]string{stopped, stopped, stopped}, atOnce: 1},
 	} {
@@ -76,7 +82,7 @@ func TestLateProbe(t *testing.T) {
 			})
 			defer b.close()
 			b.leader.may = true
-			server := &slowServer{from: time.Now().Add(time.Minute), delay: c.delay, status: c.status}
+			server := &slowServer{from: time.Now().Add(time.Minute), hang: c.hang, delay: c.delay, status: c.status}
 			b.node.taskExecutor.probes.maker = server
 			labels := map[string]string{preset.Label: preset.Production}
 			if c.noPreset {

@@ -13,6 +13,8 @@ const (
 	// Patience is how long a late probe waits, how long a pass is evidence of success, and how long a task is kept
 	// without any. Servers such as gunicorn allow a request that long.
 	Patience = 30 * time.Second
+	// LastCall is how long before the end of its patience a task gets a fresh probe. A hang that is over may have swallowed the late one.
+	LastCall = 8 * time.Second
 	// Memory is how long a busy task must pass in its usual time until it is calm.
 	Memory = 10 * time.Second
 	// queueing is how much longer than at its best a probe takes in a task that has no capacity to spare.
@@ -28,6 +30,7 @@ type Gauge struct {
 	since    time.Time     // of a busy task, its last sign of load; of a failing one, its first unexplained failure
 	last     Symptom       // of the last result that was judged
 	wasLate  bool          // that was the result of a late probe
+	wasBusy  bool          // since the task was last calm
 	timeouts int           // in a row, for which a late probe still waits
 	fastest  time.Duration // of all passes so far
 	passed   time.Time     // when the last one ended
@@ -69,24 +72,16 @@ func (g *Gauge) AddTimeout(r probe.Result) {
 	}
 }
 
-// AddLate takes the result of a late probe.
+// AddLate takes the result of a late probe. A late error leaves a task that was busy in doubt: it may
+// have recovered since, and only the next late probe can show that.
 func (g *Gauge) AddLate(r probe.Result) {
-	g.Add(r)
-	g.wasLate, g.timeouts = true, 0
-}
-
-// LateError reports whether the result that was just added is an error for which no regular probe would have waited.
-func (g *Gauge) LateError(r probe.Result) bool {
-	return g.last == Broken && r.End.Sub(r.Start) >= g.Timeout
-}
-
-// AddRepeated takes the result of a late probe that has followed a late error. A prompt answer explains no timeout.
-func (g *Gauge) AddRepeated(r probe.Result) {
-	if r.End.Sub(r.Start) < g.Timeout {
+	if g.wasBusy && SymptomOf(r) == Broken && r.End.Sub(r.Start) >= g.Timeout {
+		g.addFailure(GaveUp, r)
+		g.last = GaveUp
+	} else {
 		g.Add(r)
-		return
 	}
-	g.AddLate(r)
+	g.wasLate, g.timeouts = true, 0
 }
 
 // passLasts returns how long the last pass is evidence of success. A probe gets into a full queue only by chance.
@@ -109,9 +104,9 @@ func (g *Gauge) addPass(r probe.Result) {
 	overtookLate := g.load == condition.Stalled && g.timeouts > 1
 	switch {
 	case queued, overtookLate, g.last.cannotWait():
-		g.load, g.since = condition.Busy, r.End
+		g.load, g.since, g.wasBusy = condition.Busy, r.End, true
 	case g.load != condition.Busy, r.End.Sub(g.since) >= Memory:
-		g.load = condition.Calm
+		g.load, g.wasBusy = condition.Calm, false
 	}
 }
 
@@ -124,7 +119,7 @@ func (g *Gauge) addFailure(s Symptom, r probe.Result) {
 	}
 	switch s {
 	case Broken:
-		g.load = condition.Calm
+		g.load, g.wasBusy = condition.Calm, false
 	case TurnedAway:
 		g.load = condition.Shedding
 	default:

@@ -57,7 +57,12 @@ func TestGauge(t *testing.T) {
 		{"the late probe waits", "200" + timeouts, condition.Stalled, false},
 		{"in vain", "200" + timeouts + "late-timed_out", condition.Stalled, true},
 		{"it passes", "timed_out late-200" + timeouts, condition.Busy, false},
-		{"it fails", "200 slow timed_out late-500 timed_out", condition.Calm, true},
+		{"it fails", "200 timed_out late-500 timed_out", condition.Calm, true},
+		{"it fails in a busy task", "200 slow timed_out late-500 timed_out", condition.Stalled, false},
+		{"which recovers", "200 slow timed_out late-500 timed_out late-200", condition.Busy, false},
+		{"or keeps failing", "200 slow timed_out late-500 timed_out late-500 timed_out late-500", condition.Stalled, true},
+		{"or fails at once", "200 slow timed_out late-500 500", condition.Calm, true},
+		{"it fails after the spike", "200 slow 200 200 timed_out late-500", condition.Calm, true},
 		{"one error before a spike", "200 500 timed_out", condition.Stalled, false},
 		{"the queue outgrows it", "late-200" + timeouts + "late-timed_out", condition.Stalled, false},
 		{"for a minute", "late-200" + timeouts + "late-timed_out" + timeouts, condition.Stalled, true},
@@ -83,26 +88,13 @@ func TestLoadExcusesNoAnswerOfReadiness(t *testing.T) {
 		"503 200 429":                  condition.Calm,
 		"timed_out late-503 timed_out": condition.Calm,
 		"timed_out late-200 timed_out": condition.Busy,
+		"200 slow timed_out late-503":  condition.Calm,
 	} {
 		live, ready := Gauge{}, Gauge{Readiness: true}
 		play(&live, "200 slow")
 		play(&ready, results)
 		if got := Of(&live, &ready); got != want || ready.Busy() != (want == condition.Busy) {
 			t.Errorf("%s: load %d, want %d", results, got, want)
-		}
-	}
-}
-
-func TestRepeatedLateProbe(t *testing.T) {
-	for took, want := range map[time.Duration]condition.Load{time.Millisecond: condition.Stalled, 6 * time.Second: condition.Calm} {
-		g := Gauge{Readiness: true}
-		now := play(&g, "late-200 timed_out late-503")
-		r := probe.Result{Start: now, End: now.Add(took), Outcome: "503", ExitCode: 1}
-		g.AddRepeated(r)
-		again := g.LateError(r)
-		play(&g, "timed_out")
-		if got := Of(&g); got != want || again != (want == condition.Calm) {
-			t.Errorf("a timeout after an error in %v: load %d, want %d; probed again: %t", took, got, want, again)
 		}
 	}
 }
