@@ -61,32 +61,42 @@ func (in Input) slotKey(slot uint64, nodeID string) string {
 	return strconv.FormatUint(slot, 10)
 }
 
-// slotOf returns the slot of tasks, which are the newest first. ok is false if it needs no task.
-func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
+// representative returns the index of the task that says most about a slot, or -1 if the slot needs none. The newest tasks come first.
+func (in Input) representative(tasks []*api.Task) int {
 	i := slices.IndexFunc(tasks, func(t *api.Task) bool { return t.DesiredState <= api.TaskStateCompleted && !liveness.Absent(t) })
 	if i < 0 {
 		if i = 0; !in.givenUp(tasks[0]) {
-			return slot{}, false
+			return -1
 		}
 	}
-	if u := in.Service.UpdateStatus; u != nil && len(tasks) > 1 {
-		// An old task must not hide a new one that does not serve, or that has given up in an update that continued.
-		hidden := func(t *api.Task) bool {
-			waits := t.DesiredState <= api.TaskStateRunning && t.Status.State <= api.TaskStateRunning && !in.serves(t) && !liveness.Absent(t)
-			return (waits && in.serves(tasks[i]) || u.CompletedAt != nil && failed(t) && in.givenUp(t)) && !in.outdated(t)
-		}
-		if j := slices.IndexFunc(tasks, hidden); j >= 0 && in.outdated(tasks[i]) {
+	notServing := func(t *api.Task) bool {
+		return t.DesiredState <= api.TaskStateRunning && t.Status.State <= api.TaskStateRunning && !in.serves(t) && !liveness.Absent(t)
+	}
+	prefer := func(better func(*api.Task) bool) {
+		if j := slices.IndexFunc(tasks, better); j >= 0 {
 			i = j
 		}
+	}
+	if u := in.Service.UpdateStatus; u != nil && len(tasks) > 1 && in.outdated(tasks[i]) {
+		// An old task must not hide a new one that does not serve, or that has given up in an update that continued.
+		prefer(func(t *api.Task) bool {
+			return (notServing(t) && in.serves(tasks[i]) || u.CompletedAt != nil && failed(t) && in.givenUp(t)) && !in.outdated(t)
+		})
 	}
 	if awaitsTurn(tasks[i], in.Now) {
 		// The task that still runs in its place says more about an outage.
-		runsInVain := func(t *api.Task) bool {
-			return t.DesiredState == api.TaskStateRunning && t.Status.State == api.TaskStateRunning && !liveness.Absent(t) && !in.serves(t)
-		}
-		if j := slices.IndexFunc(tasks, runsInVain); j >= 0 {
-			i = j
-		}
+		prefer(func(t *api.Task) bool {
+			return notServing(t) && t.DesiredState == api.TaskStateRunning && t.Status.State == api.TaskStateRunning
+		})
+	}
+	return i
+}
+
+// slotOf returns the slot of tasks, which are the newest first. ok is false if it needs no task.
+func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
+	i := in.representative(tasks)
+	if i < 0 {
+		return slot{}, false
 	}
 	s.task = tasks[i]
 	for _, t := range tasks {
