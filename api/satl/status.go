@@ -176,6 +176,7 @@ type Required struct {
 	Name    string
 	State   State  `json:",omitempty"` // "" if it does not exist
 	Summary string `json:",omitempty"` // of its own diagnosis
+	Stopped bool   `json:",omitempty"` // it is meant to have no task, so its state says nothing
 }
 
 // Canaries is the state of the canaries of an update.

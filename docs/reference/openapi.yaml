@@ -2798,6 +2798,9 @@ components:
         Summary:
           type: string
           description: of its own diagnosis
+        Stopped:
+          type: boolean
+          description: it is meant to have no task, so its state says nothing
     Result:
       type: object
       description: Result is the result of one probe.

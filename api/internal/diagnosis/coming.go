@@ -3,6 +3,7 @@
 package diagnosis
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -11,6 +12,7 @@ import (
 	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/internal/model/condition"
+	"satld/internal/model/stacks"
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
 )
@@ -42,10 +44,30 @@ func (in Input) coming(tx store.ReadTx, known map[string]bool) (names []string) 
 	return names
 }
 
+// stopped returns Input.Stopped.
+func (in Input) stopped(tx store.ReadTx) (names []string) {
+	others := slices.Collect(maps.Keys(in.Required))
+	for _, t := range in.Tasks {
+		others = append(others, awaited(t)...)
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(others))) {
+		full, exists := fullName(tx, in.Service.Spec.Annotations.Labels, name)
+		if exists && stacks.Stopped(&storepeek.ServiceNamed(tx, full).Spec) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (in Input) isStopped(name string) bool { return slices.Contains(in.Stopped, name) }
+
 // isComing reports whether another service starts, or a job runs, within its own deadlines, or has just done so.
 func (in Input) isComing(tx store.ReadTx, svc *api.Service, known map[string]bool) bool {
 	if is, ok := known[svc.ID]; ok {
 		return is
+	}
+	if stacks.Stopped(&svc.Spec) {
+		return false // although it can have a rollout, which is held for ever
 	}
 	known[svc.ID] = false // for a cycle
 	// It gets no Served: a database that is down while it recovers is still coming.
@@ -54,8 +76,7 @@ func (in Input) isComing(tx store.ReadTx, svc *api.Service, known map[string]boo
 	d := Of(other)
 	runs := d.Job && slices.ContainsFunc(other.Tasks, func(t *api.Task) bool { return t.Status.State <= api.TaskStateRunning })
 	arrived := (d.Job || d.Serving > 0) && in.Now.Sub(d.Since) < stepLimit
-	starts := d.State == satl.Updating && (d.Job || d.Desired > 0) // the rollout of a stopped service can be held for ever
-	known[svc.ID] = starts || d.State == satl.Healthy && (runs || arrived)
+	known[svc.ID] = d.State == satl.Updating || d.State == satl.Healthy && (runs || arrived)
 	return known[svc.ID]
 }
 

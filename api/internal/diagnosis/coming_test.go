@@ -102,3 +102,27 @@ func TestStartFailsBesideARequiredService(t *testing.T) {
 		}
 	}
 }
+
+func TestStoppedDependency(t *testing.T) {
+	for replicas, want := range []string{"waits until healthy: db, which is stopped", "waits until healthy: db"} {
+		web, db := newWorld(), newWorld()
+		web.awaits("db")
+		web.Required = map[string]string{"db": "db"}
+		db.Service.Spec.GetReplicated().Replicas = uint64(replicas)
+		s := store.NewMemoryStore(nil)
+		if err := s.Update(func(tx store.Tx) error { return db.save(tx, "db") }); err != nil {
+			t.Fatal(err)
+		}
+		s.View(func(tx store.ReadTx) { web.Stopped = web.stopped(tx) })
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if got := Of(web.Input).Summary; got != want {
+			t.Errorf("with %d replicas: %s", replicas, got)
+		}
+		p := &satl.Problem{Required: &satl.Required{Name: "db"}}
+		if web.resolveRequired(p); p.Required.Stopped != (replicas == 0) {
+			t.Errorf("with %d replicas: %+v", replicas, p.Required)
+		}
+	}
+}

@@ -42,6 +42,7 @@ type Input struct {
 	Records  []Record                        // of failed deploys, oldest first
 	Jobs     map[string]*Input               // those that the service waits for, by the names in its label
 	Coming   []string                        // the services and jobs that its tasks await, and that are on their way
+	Stopped  []string                        // those that it awaits or requires, and that are stopped
 	Needs    []string                        // see satl.Diagnosis
 
 	Served        served.Record

@@ -121,6 +121,7 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 				job.Coming = job.coming(tx, coming)
 			}
 			in.Required, in.IgnoredLabels = requiredBy(tx, svc), x.ignoredLabels(svc)
+			in.Stopped = in.stopped(tx)
 			var err error
 			if in.Served, err = served.Of(tx, svc.ID); err != nil {
 				x.Log.Warn("cannot read whether service has served", "service", in.name(), "err", err)

@@ -124,6 +124,13 @@ func (in Input) waiting(t *api.Task) *satl.Problem {
 			return p
 		}
 	}
+	if i := slices.IndexFunc(awaited, in.isStopped); i >= 0 {
+		name := fault.Line(awaited[i])
+		return &satl.Problem{
+			Kind: satl.Waiting, Cause: "waits until healthy: " + name + ", which is stopped",
+			Advice: "Scale " + name + " up, or deploy its file again.",
+		}
+	}
 	if !slices.ContainsFunc(awaited, func(name string) bool { return in.Jobs[name] == nil }) {
 		return &satl.Problem{
 			Kind: satl.Waiting, Cause: "waits until complete: " + fault.Line(strings.Join(awaited, ", ")),

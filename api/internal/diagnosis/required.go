@@ -59,6 +59,7 @@ func (in Input) resolveRequired(p *satl.Problem) {
 	}
 	switch full, known := in.Required[p.Required.Name]; {
 	case full != "":
+		p.Required.Stopped = in.isStopped(p.Required.Name)
 		p.Required.Name, p.Advice = full, seeRequired(full)
 	case known:
 		p.Cause, p.Advice = in.missingRequired(p.Required.Name)

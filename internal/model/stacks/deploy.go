@@ -81,10 +81,11 @@ func (s *Stack) Mark(name string) deploys.Mark {
 	if !exists {
 		return deploys.Mark{}
 	}
-	return deploys.Mark{ID: svc.ID, Revision: svc.history.Current().Number, Stopped: stopped(&svc.Spec)}
+	return deploys.Mark{ID: svc.ID, Revision: svc.history.Current().Number, Stopped: Stopped(&svc.Spec)}
 }
 
-func stopped(spec *api.ServiceSpec) bool {
+// Stopped reports whether a spec is scaled to 0, or has the mark of `satl compose stop`.
+func Stopped(spec *api.ServiceSpec) bool {
 	if r := spec.GetReplicated(); r != nil {
 		return r.Replicas == 0
 	}

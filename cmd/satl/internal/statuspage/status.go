@@ -271,8 +271,8 @@ func (p *Page) addRequired(r *satl.Required) {
 	if r == nil || r.State == "" {
 		return
 	}
-	if r.State == satl.Healthy { // a stopped service is too, which would contradict the problem
-		p.Add("  ", r.Name+": "+r.Summary)
+	if r.Stopped {
+		p.Add("  ", r.Name+" is stopped")
 		return
 	}
 	p.Add("  ", fmt.Sprintf("%s is %s: %s", r.Name, r.State, r.Summary))

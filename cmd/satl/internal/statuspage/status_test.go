@@ -63,7 +63,7 @@ func TestAgeOfLostNode(t *testing.T) {
 
 func TestStoppedRequirementIsNotCalledHealthy(t *testing.T) {
 	for want, required := range map[string]satl.Required{
-		"  db: no task is desired\n": {Name: "db", State: satl.Healthy, Summary: "no task is desired"},
+		"  db is stopped\n":          {Name: "db", State: satl.Healthy, Summary: "no task is desired", Stopped: true},
 		"  db is down: it crashes\n": {Name: "db", State: satl.Down, Summary: "it crashes"},
 	} {
 		var p Page
