@@ -143,3 +143,28 @@ func TestConnectionsToLostMachine(t *testing.T) {
 		}
 	}, func(c *Config) { c.Lost = func(addrs []netip.Addr) { told <- addrs } })
 }
+
+func TestConnectionsToLastTaskOutOfReach(t *testing.T) {
+	for name, c := range map[string]struct {
+		machine condition.Machine
+		then    []Backend
+		reset   bool
+	}{
+		"it ends":              {condition.MachineLost, []Backend{task(2, ended)}, true},
+		"it is removed":        {condition.MachineLost, nil, true},
+		"it returns":           {condition.MachineLost, []Backend{task(2, serving)}, false},
+		"it ends within reach": {condition.MachinePresent, nil, false},
+	} {
+		told := make(chan []netip.Addr, 9)
+		bubble(t, new(fakeFilter), func(t *testing.T, tab *Table) {
+			tab.SetRemote([]Backend{task(2).With(condition.Standing{Reach: condition.Reach{Machine: c.machine}})})
+			if time.Sleep(time.Minute); len(told) > 0 {
+				t.Fatalf("%s: the last task has lost its connections", name)
+			}
+			tab.SetRemote(c.then)
+			if time.Sleep(lostAfter / 2); (len(told) == 1) != c.reset {
+				t.Errorf("%s: %d resets", name, len(told))
+			}
+		}, func(c *Config) { c.Lost = func(addrs []netip.Addr) { told <- addrs } })
+	}
+}

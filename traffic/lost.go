@@ -26,6 +26,8 @@ type loss struct {
 func (l losses) update(changes map[string]change, now time.Time) (flows []redirect.Flow, addrs []netip.Addr) {
 	for id, c := range changes {
 		switch {
+		case endsOutOfReach(c):
+			l[id] = loss{c.old, now} // at once, because a successor may get its address
 		case c.now == nil || c.now.choice.Address == condition.Ended && !c.now.choice.Lost(): // it has not come back
 		case !c.now.choice.Lost():
 			delete(l, id)
@@ -50,6 +52,12 @@ func (l losses) update(changes map[string]change, now time.Time) (flows []redire
 		flows = append(flows, redirect.Flow{Lost: a})
 	}
 	return flows, addrs
+}
+
+// endsOutOfReach reports whether a task has ended that this node had kept as its last resort. Its own resets cannot arrive.
+func endsOutOfReach(c change) bool {
+	kept := hasProcess(c.old) && c.old.choice.Reach.Unreachable() && !c.old.choice.Lost()
+	return kept && !hasProcess(c.now)
 }
 
 func hasProcess(r *record) bool { return r != nil && r.choice.Traffic != condition.NoProcess }

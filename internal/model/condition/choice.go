@@ -80,7 +80,7 @@ func (c Choice) Broken() bool {
 // Lost reports whether the open connections to the task are to be reset: no packet reaches it, and
 // this node has given it up. If only its daemon is gone, they still work.
 func (c Choice) Lost() bool {
-	if c.Named() || c.Reach.distance() < unreachable {
+	if c.Named() || !c.Reach.Unreachable() {
 		return false
 	}
 	return c.Address == HandedOver || c.Reach.Daemon == DaemonDown

@@ -122,6 +122,9 @@ func (r Reach) distance() distance {
 	return withDaemon
 }
 
+// Unreachable reports whether no packet reaches the task.
+func (r Reach) Unreachable() bool { return r.distance() >= unreachable }
+
 // reason returns why a task that is not near is avoided.
 func (r Reach) reason() Reason {
 	switch {
