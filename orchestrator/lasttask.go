@@ -211,7 +211,8 @@ func (s *snapshot) breaksConstraints(t *api.Task) bool {
 // replacesAllAtOnce reports whether a rollout is meant to stop all old tasks before it starts new ones.
 func (s *snapshot) replacesAllAtOnce(old *api.Task) bool {
 	config := s.rollout.config
-	if !s.rollout.Active() || s.canaries.holds {
+	goesOn := s.rollout.Active() || s.continuesIn(s.slotOf(old))
+	if !goesOn || s.canaries.holds {
 		return false
 	}
 	if len(s.surplus) > 0 {
@@ -233,6 +234,13 @@ func (s *snapshot) replacesAllAtOnce(old *api.Task) bool {
 		return replicas == 1 && slices.ContainsFunc(s.Tasks, s.waitsInPlace) // the preset's order has given way
 	}
 	return config.parallelism == 0 || config.parallelism >= replicas
+}
+
+// continuesIn reports whether a rollout has ended despite a failure in a slot, and a new task is prepared there after all.
+func (s *snapshot) continuesIn(sl *slot) bool {
+	current, _ := s.bySpec(sl)
+	prepared := len(current) > 0 && current[0].Status.State == api.TaskStateReady
+	return prepared && !s.rollout.CompletedAt.IsZero()
 }
 
 // expectsRelief reports whether another replica may come to serve while a task stays on a node that it must leave.
