@@ -86,7 +86,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	n.listen = cmp.Or(record.get().Listen, cfg.ListenAddr)
 	if n.listener, err = rpc.Listen(cfg.Sockets, n.listen); err != nil {
-		return nil, fmt.Errorf("%w (--listen-addr)", err)
+		return nil, fmt.Errorf("%w (--listen-addr, or listen_addr in satld.toml)", err)
 	}
 	if err := n.open(ctx, nil); err != nil {
 		n.listener.Close()
