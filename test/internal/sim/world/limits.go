@@ -22,6 +22,9 @@ func (c *client) limit(e promise.Excuse, t target) promise.Excuse {
 	if e == promise.NoDaemon {
 		event = loop.Later(event, c.m.asleep)
 	}
+	if e == promise.CachedName && t.p != nil { // one fault can take several addresses out of DNS, each in its own time
+		event = loop.Later(event, t.p.knownTo[c.m])
+	}
 	if e == promise.WrongPort && t.p.stillWanted() {
 		event = time.Now()
 	}
