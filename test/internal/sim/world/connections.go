@@ -112,7 +112,7 @@ func (p *process) reset(through, by *machine) {
 		return o != p && (slices.Contains(by.pool(s.name), o) || within(suspicion, o.knownTo[by]))
 	}
 	wanted := by == p.m || p.ordered.IsZero() && p.signalled.IsZero() && p.recovers().IsZero() && !p.unready() && !p.toldUnready
-	knownToHaveEnded := !p.running() && p.m.awake()
+	knownToHaveEnded := !p.running() && (p.m.awake() || p.givenUp())
 	if wanted && !knownToHaveEnded && !slices.ContainsFunc(s.processes, routed) && !s.removing && !s.removed {
 		s.w.broken(sim.Connection, "%v resets a connection to %v, which is the last task", by.name, p)
 	}
