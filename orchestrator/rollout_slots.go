@@ -25,6 +25,10 @@ func (r rolloutPlanner) advance() (changes []Change, next time.Time) {
 			changes = append(changes, superseded...)
 			continue
 		}
+		if old := firstOf(p.old, r.splitsData); old != nil && !r.canaries.holds { // the node that had its data is gone
+			changes = append(changes, Change{Reason: "old task has no node", Update: []*api.Task{stop(old, r.now)}, Unchanged: []*api.Task{p.new}})
+			continue
+		}
 		if !p.awaitsProof() {
 			continue
 		}
@@ -195,13 +199,16 @@ func (r rolloutPlanner) startSlot(p *progress) Change {
 		change.Create[0] = r.hold(change.Create[0])
 	}
 	for _, old := range p.old {
-		// Once there is room, each of the two could get a node of its own, and create the data there.
-		splitsData := !r.rollout.config.startFirst && awaitsFirstNode(old)
 		// The migration of its version may never run.
 		overtaken := len(r.jobs) > 0 && len(r.stateOf(old).Awaits) > 0
-		if splitsData || overtaken {
+		if r.splitsData(old) || overtaken {
 			change.Update = append(change.Update, stop(old, r.now))
 		}
 	}
 	return change
+}
+
+// splitsData reports whether an old task and its successor could each get a node of their own, and create the data there.
+func (r rolloutPlanner) splitsData(old *api.Task) bool {
+	return !r.rollout.config.startFirst && awaitsFirstNode(old)
 }

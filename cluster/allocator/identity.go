@@ -66,6 +66,9 @@ func (a *addressPool) inherit(t *api.Task, nodeID string) (netip.Prefix, bool) {
 	addr := a.claims.LastOf(a.networkID, network.Owner{ServiceID: t.ServiceID, Slot: network.SlotOf(t.Slot, t.NodeID)})
 	reclaimed := a.used[addr] && len(a.holders[addr]) == 0 // by another slot, earlier in this pass
 	mayOverlap := slices.ContainsFunc(a.holders[addr], func(o *api.Task) bool {
+		if o.NodeID == "" && o.DesiredState > api.TaskStateRunning {
+			return false // it never starts
+		}
 		return nodeID == "" || volumeNode(o) != nodeID || !takeTurns(o, t)
 	})
 	if !addr.IsValid() || reclaimed || mayOverlap {

@@ -87,18 +87,25 @@ func (p *volumePlacer) undecided(t *api.Task, now time.Time) bool {
 	return ok && (d.awaitsSurvey(now) || d.awaitsScheduler())
 }
 
-// awaitsOwnSlot reports whether another task of the slot is about to get the node on which it creates their volume.
+// awaitsOwnSlot reports whether another task of the slot has yet to get the node on which it creates their volume. If an
+// earlier one finds none, the rollout stops it.
 func (p *volumePlacer) awaitsOwnSlot(t *api.Task) bool {
-	if !slices.ContainsFunc(p.tasks[slotOf(t)], beingScheduled) {
+	goesFirst := func(o *api.Task) bool {
+		updated := t.DesiredState == api.TaskStateReady && o.DesiredState == api.TaskStateRunning
+		return beingScheduled(o) || updated && lacksNode(o)
+	}
+	if !slices.ContainsFunc(p.tasks[slotOf(t)], goesFirst) {
 		return false
 	}
 	return len(volumestate.NamesOf(t, nil)) > 0 && p.placeByVolumes(t) == placement{}
 }
 
 // beingScheduled reports whether the scheduler is free to choose a task's node, and has not tried yet.
-func beingScheduled(t *api.Task) bool {
-	waits := t.Status.State == api.TaskStatePending && t.DesiredState <= api.TaskStateCompleted
-	return waits && volumeNode(t) == "" && t.Status.Err == ""
+func beingScheduled(t *api.Task) bool { return lacksNode(t) && t.Status.Err == "" }
+
+// lacksNode reports whether a task waits for the scheduler, which is free to choose its node.
+func lacksNode(t *api.Task) bool {
+	return t.Status.State == api.TaskStatePending && t.DesiredState <= api.TaskStateCompleted && volumeNode(t) == ""
 }
 
 // newDataOf returns the choice for a task, if there is one to make.

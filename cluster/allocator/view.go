@@ -7,7 +7,6 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/docker/go-events"
 	"github.com/moby/swarmkit/v2/api"
@@ -16,6 +15,7 @@ import (
 	"satld/cluster/internal/volumestate"
 	"satld/internal/model/replica"
 	"satld/internal/model/traits"
+	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
 	"satld/network"
 	"satld/orchestrator"
@@ -123,8 +123,8 @@ func readAllocView(tx store.ReadTx, pool netip.Prefix, in scope) (v allocView, e
 		v.readAddressHolders(tx)
 		v.claimants = claimServices(v.services, slices.Collect(storepeek.EachNetwork(tx)), clusters)
 	}
-	// Older slots choose a node first: the volume that they used may be there.
-	slices.SortFunc(v.tasks, func(a, b *api.Task) int { return cmp.Or(cmp.Compare(a.Slot, b.Slot), strings.Compare(a.ID, b.ID)) })
+	// Older slots choose a node first: the volume that they used may be there. So do the older tasks of a slot.
+	slices.SortFunc(v.tasks, func(a, b *api.Task) int { return cmp.Or(cmp.Compare(a.Slot, b.Slot), records.OldestFirst(a, b)) })
 	v.tasks = slices.Compact(v.tasks)
 	v.pool, err = poolOf(clusters, pool)
 	return v, errors.Join(err, volumesErr, clustersErr, claimsErr)
