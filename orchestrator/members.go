@@ -29,6 +29,8 @@ const (
 	fewestMembers = 3
 	// rejoinTime is how long the members get to find each other after one has started.
 	rejoinTime = 30 * time.Second
+	// doubtTime is how long a node waits for a late probe.
+	doubtTime = 30 * time.Second
 )
 
 func (s *snapshot) hasMembers() bool { return traits.OfService(&s.Service.Spec).Members }
@@ -65,7 +67,10 @@ func (q quorum) survives(t *api.Task) bool {
 
 // bindsToQuorum reports whether the stop of a task needs a majority of the others.
 func (s *snapshot) bindsToQuorum(t *api.Task) bool {
-	if s.quorum().needed == 0 || !serving(t) || !isLive(t) {
+	if s.quorum().needed == 0 || !isLive(t) {
+		return false
+	}
+	if !serving(t) && !s.mayOnlyBeBusy(t) {
 		return false
 	}
 	sl, node := s.slotOf(t), s.Nodes[t.NodeID]
@@ -82,6 +87,13 @@ func (s *snapshot) bindsToQuorum(t *api.Task) bool {
 		return false
 	}
 	return !s.outdated[t.ID] || !s.replacesAllAtOnce(t)
+}
+
+// mayOnlyBeBusy reports whether a withdrawn member passes its probe late, or its late probe may still be waiting.
+func (s *snapshot) mayOnlyBeBusy(t *api.Task) bool {
+	c := condition.Of(t)
+	inDoubt := c.Stalled && s.now.Sub(since(t)) < doubtTime
+	return withdrawn(t) && (inDoubt || c.Overload != condition.NoOverload)
 }
 
 // holdsQuorum reports whether keepQuorum would drop a change that only stops t.

@@ -141,6 +141,33 @@ func TestSilentMemberDoesNotCount(t *testing.T) {
 	})
 }
 
+func TestDrainSparesAMemberThatMayOnlyBeBusy(t *testing.T) {
+	for name, c := range map[string]struct {
+		condition  condition.Condition
+		soon, late bool // whether it is spared
+	}{
+		"broken":      {condition.Condition{Health: condition.Replaceable}, false, false},
+		"in doubt":    {condition.Condition{Health: condition.Replaceable, Stalled: true}, true, false},
+		"passes late": {condition.Condition{Health: condition.Failing, Overload: condition.ProbeTimesOut}, true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulateMembers(t, specWith(0, withMembers), func(s *sim) {
+				member := s.member(1)
+				spared := func(after time.Duration) bool {
+					time.Sleep(after)
+					return slices.ContainsFunc(s.tasks(), func(x *api.Task) bool { return x.ID == member.ID && isLive(x) })
+				}
+				s.keepAway("n3")
+				s.drain("n1")
+				s.reportCondition(member, c.condition)
+				if soon, late := spared(doubtTime/2), spared(doubtTime); soon != c.soon || late != c.late {
+					t.Errorf("spared at first: %t, later: %t", soon, late)
+				}
+			})
+		})
+	}
+}
+
 func TestOtherServicesNeedNoMajority(t *testing.T) {
 	for name, spec := range map[string]api.ServiceSpec{"no preset": simSpec(0, withMembers), "no members": specWith(0, withVolume)} {
 		t.Run(name, func(t *testing.T) {
