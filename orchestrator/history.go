@@ -6,6 +6,7 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
@@ -28,7 +29,7 @@ func planRemoved(tasks iter.Seq[*api.Task]) (changes []Change) {
 
 // planHistory deletes the oldest history of each slot that has too many tasks, and then that of all services
 // until the rest takes at most room bytes.
-func planHistory(views map[string]View, room int64) (changes []Change) {
+func planHistory(views map[string]View, room int64, now time.Time) (changes []Change) {
 	var kept []*api.Task
 	drop := func(t *api.Task) {
 		changes = append(changes, Change{Reason: "task history is full", Delete: []*api.Task{t}})
@@ -39,7 +40,7 @@ func planHistory(views map[string]View, room int64) (changes []Change) {
 		}
 		limit := tasksPerSlot(v)
 		for _, sl := range slotsOf(v, decodeStates(v.Tasks)) {
-			history := historyOf(sl, v.Service)
+			history := historyOf(sl, v.Service, now)
 			needed := len(sl.tasks) - len(history)
 			for i, t := range history {
 				if needed+i < limit {
@@ -72,7 +73,7 @@ func tasksPerSlot(v View) int {
 }
 
 // historyOf returns the tasks of a slot that no decision depends on, newest first.
-func historyOf(sl *slot, s *api.Service) (history []*api.Task) {
+func historyOf(sl *slot, s *api.Service, now time.Time) (history []*api.Task) {
 	for _, t := range sl.tasks {
 		if retired(t, s) {
 			history = append(history, t)
@@ -92,10 +93,21 @@ func historyOf(sl *slot, s *api.Service) (history []*api.Task) {
 		firstOf(sl.tasks, func(t *api.Task) bool { return sl.unproven(t) && sameVersion(sl.specVersionOf(t), s.SpecVersion) }), // a rollout's outcome
 		firstOf(sl.tasks, func(t *api.Task) bool { return t.NodeID != "" }),                                                    // the node with the volumes
 	}
+	if managed(s) && mayFailAgain(sl.last(), now) { // the status tells a crash loop by it
+		needed = append(needed, firstOf(sl.tasks, EndedByItself))
+	}
 	if !managed(s) { // the last result says whether the job is failing
 		needed = append(needed, firstOf(sl.tasks, func(t *api.Task) bool { return ended(t) && !jobrun.Waits(t) }))
 	}
 	return slices.DeleteFunc(history, func(t *api.Task) bool { return slices.Contains(needed, t) })
+}
+
+// mayFailAgain reports whether a task follows failures, and has yet to show that they are over.
+func mayFailAgain(t *api.Task, now time.Time) bool {
+	if FailingSince(t).IsZero() || ended(t) || toldToStop(t) {
+		return false
+	}
+	return t.Status.State < api.TaskStateRunning || now.Sub(StartedAt(t)) < StableAfter
 }
 
 // inert reports whether no node runs or prepares a task.

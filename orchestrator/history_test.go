@@ -11,6 +11,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/taskstate"
 	"satld/internal/store/limits"
 )
 
@@ -46,7 +47,7 @@ func TestPlanHistory(t *testing.T) {
 		limits.Stored(views["job"].Tasks[1]): "[earlier-run never-ran replaced]",
 		limits.History().Bytes:               "[]",
 	} {
-		if got := deletedBy(planHistory(views, room)); got != want {
+		if got := deletedBy(planHistory(views, room, time.Now())); got != want {
 			t.Errorf("with room for %d bytes it deletes %s, want %s", room, got, want)
 		}
 	}
@@ -75,8 +76,27 @@ func TestHistoryOfASlot(t *testing.T) {
 	}{{-1, 0, "[]"}, {5, 0, "[]"}, {4, 0, "[first]"}, {0, 0, "[second first]"}, {0, 3, "[first]"}, {0, math.MaxUint64, "[]"}} {
 		v.Cluster.Spec.Orchestration.TaskHistoryRetentionLimit = c.limit
 		service.Spec.Task.Restart = &api.RestartPolicy{MaxAttempts: c.attempts}
-		if got := deletedBy(planHistory(map[string]View{"web": v}, limits.History().Bytes)); got != c.want {
+		if got := deletedBy(planHistory(map[string]View{"web": v}, limits.History().Bytes, time.Now())); got != c.want {
 			t.Errorf("limit %d, MaxAttempts %d: it deletes %s, want %s", c.limit, c.attempts, got, c.want)
+		}
+	}
+}
+
+// Without the task that has failed, the status would call a crash loop healthy.
+func TestHistoryOfACrashLoop(t *testing.T) {
+	started := time.Unix(1e9, 0)
+	task := func(id string, at time.Time, state, desired api.TaskState) *api.Task {
+		x := &api.Task{ID: id, Slot: 1, NodeID: "n", Status: api.TaskStatus{State: state, Timestamp: timestamp(at)}, DesiredState: desired, Meta: api.Meta{CreatedAt: timestamp(at)}}
+		return taskstate.With(x, func(state *taskstate.State) { state.Restart.FailingSince = started.Add(-time.Hour) })
+	}
+	v := View{Service: &api.Service{Spec: simSpec(1, nil)}, Cluster: &api.Cluster{}, Tasks: []*api.Task{
+		task("first", started.Add(-time.Minute), api.TaskStateFailed, api.TaskStateShutdown),
+		task("second", started.Add(-time.Second), api.TaskStateFailed, api.TaskStateShutdown),
+		task("third", started, api.TaskStateRunning, api.TaskStateRunning),
+	}}
+	for age, want := range map[time.Duration]string{time.Second: "[first]", StableAfter: "[second first]"} {
+		if got := deletedBy(planHistory(map[string]View{"web": v}, limits.History().Bytes, started.Add(age))); got != want {
+			t.Errorf("after %v it deletes %s, want %s", age, got, want)
 		}
 	}
 }
@@ -101,7 +121,7 @@ func TestHistoryOfAJob(t *testing.T) {
 	add("next-attempt", current, api.TaskStateRunning, api.TaskStateCompleted)
 	for limit, want := range map[int64]string{-1: "[]", 5: "[]", 4: "[run1]", 0: "[run3 run2 run1]"} {
 		v.Cluster.Spec.Orchestration.TaskHistoryRetentionLimit = limit
-		if got := deletedBy(planHistory(map[string]View{"job": v}, limits.History().Bytes)); got != want {
+		if got := deletedBy(planHistory(map[string]View{"job": v}, limits.History().Bytes, time.Now())); got != want {
 			t.Errorf("limit %d: it deletes %s, want %s", limit, got, want)
 		}
 	}

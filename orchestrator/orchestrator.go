@@ -142,7 +142,7 @@ func (o *Orchestrator) full(ctx context.Context, a *agenda, now time.Time) (hist
 			a.schedule(id, next)
 		}
 	}
-	return append(history, planHistory(views, limits.History().Bytes)...)
+	return append(history, planHistory(views, limits.History().Bytes, now)...)
 }
 
 // tidy deletes tasks of some services, because in a large cluster the next full pass may be a minute away.
@@ -155,7 +155,7 @@ func (o *Orchestrator) tidy(ctx context.Context, serviceIDs map[string]bool) {
 			removed = append(removed, planRemoved(slices.Values(views[id].Tasks))...)
 		}
 	})
-	o.deleteTasks(ctx, append(removed, planHistory(views, limits.History().Bytes)...))
+	o.deleteTasks(ctx, append(removed, planHistory(views, limits.History().Bytes, time.Now())...))
 }
 
 // deleteTasks applies deletions. If that fails, the next full pass repeats them.
