@@ -69,13 +69,19 @@ func (e *taskExecutor) Controller(t *api.Task) (exec.Controller, error) {
 	c.latest.Store(t)
 	c.standby.Store(condition.Of(t).Holds&condition.Canary != 0)
 	if ctr, ok := e.registry.byID(c.id); ok {
-		c.own(ctr)
-		relabelled := e.updateLabels(ctr, t)
-		e.bg.Go(func() { c.apply(e.bg.ctx, ctr, relabelled) })
+		c.adopt(ctr)
 	} else {
 		c.lost = api.TaskStateReady <= t.Status.State && t.Status.State <= api.TaskStateRunning
 	}
 	return c, nil
+}
+
+// adopt takes over a container that another controller may have prepared, for an earlier version of the task.
+func (c *controller) adopt(ctr *Container) {
+	e := c.executor
+	c.own(ctr)
+	relabelled := e.updateLabels(ctr, c.task())
+	e.bg.Go(func() { c.apply(e.bg.ctx, ctr, relabelled) })
 }
 
 // own lets a container find its task, and the secrets and configs for a restart.
@@ -100,7 +106,14 @@ func (c *controller) Prepare(ctx context.Context) error {
 }
 
 func (c *controller) prepare(ctx context.Context) error {
-	if _, ok := c.executor.registry.byID(c.id); ok {
+	// The agent from before a change of address or role may still be at it, and would replace this one's container.
+	unlock, err := c.executor.preparing.LockContext(ctx, c.id)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if ctr, ok := c.executor.registry.byID(c.id); ok {
+		c.adopt(ctr)
 		return exec.ErrTaskPrepared
 	}
 	expanded, err := template.ExpandContainerSpec(c.executor.description(), c.task())

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/moby/swarmkit/v2/agent/exec"
+	"github.com/moby/swarmkit/v2/api"
 )
 
 func TestReportOfNewDataOutlastsOnlyAReconnection(t *testing.T) {
@@ -24,4 +27,35 @@ func TestReportOfNewDataOutlastsOnlyAReconnection(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A change of the node's address replaces the agent, which may still be reporting a new volume.
+func TestTwoAgentsPrepareOneContainer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, withLeader, withImageFiles)
+		defer b.close()
+		b.leader.err = errors.New("no connection")
+		task := webTask(nil)
+		task.Spec.GetContainer().Mounts = []api.Mount{{Type: api.MountTypeVolume, Source: "data", Target: "/data"}}
+		prepare := func() (exec.Controller, error) {
+			c, err := b.node.taskExecutor.Controller(task)
+			if err != nil {
+				return nil, err
+			}
+			return c, c.Prepare(t.Context())
+		}
+		first := make(chan error)
+		go func() { _, err := prepare(); first <- err }()
+		synctest.Wait()
+		second, err := prepare()
+		if !errors.Is(err, exec.ErrTaskPrepared) {
+			t.Fatalf("the second agent: %v", err)
+		}
+		if err := errors.Join(second.Start(t.Context()), <-first); err != nil {
+			t.Fatal(err)
+		}
+		if all := b.node.List(); len(all) != 1 || !all[0].Condition.Passed() {
+			t.Errorf("containers: %+v", all)
+		}
+	})
 }

@@ -22,6 +22,7 @@ import (
 	"satld/internal/host/platform"
 	"satld/internal/model/diskspace"
 	"satld/internal/model/volumeapi"
+	"satld/internal/util/keylock"
 	"satld/swarmspec"
 )
 
@@ -40,6 +41,7 @@ type taskExecutor struct {
 	operator      *operatorState
 	containers    *containerAPI
 	dependencies  *dependencies
+	preparing     keylock.Locks // by container ID
 }
 
 // Describe describes this node to the cluster. It implements exec.Executor.
