@@ -2795,12 +2795,12 @@ components:
         State:
           $ref: '#/components/schemas/State'
           description: '"" if it does not exist'
-        Summary:
-          type: string
-          description: of its own diagnosis
         Stopped:
           type: boolean
           description: it is meant to have no task, so its state says nothing
+        Summary:
+          type: string
+          description: of its own diagnosis
     Result:
       type: object
       description: Result is the result of one probe.
