@@ -232,11 +232,11 @@ func checkChanged(t *testing.T, d *harness.Daemon, port int) {
 		}
 	}()
 	update("/health?again")
+	second := d.ContainersBySlot("check", 1)[1]
 	close(stop)
 	if n := <-gaps; n > 0 {
 		t.Errorf("%d requests failed during the start-first update, want none", n)
 	}
-	second := d.ContainersBySlot("check", 1)[1]
 	if second == first {
 		t.Fatal("the new healthcheck did not replace the task")
 	}

@@ -39,17 +39,18 @@ func (d *Daemon) AwaitResponders(what string, port int, ids ...string) {
 	})
 }
 
-// ContainersBySlot waits until n tasks of a service run and returns their
-// containers by slot.
+// ContainersBySlot waits until n tasks of a service run, each alone in its slot, and returns their containers
+// by slot. `docker service update` can return just before a start-first update stops the old task.
 func (d *Daemon) ContainersBySlot(service string, n int) map[int]string {
 	d.T.Helper()
 	found := map[int]string{}
 	Eventually(d.T, 30*time.Second, fmt.Sprintf("%d tasks of service %s run", n, service), func() bool {
 		clear(found)
-		for _, x := range d.Running(service) {
+		running := d.Running(service)
+		for _, x := range running {
 			found[x.Slot] = x.Status.ContainerStatus.ContainerID
 		}
-		return len(found) == n
+		return len(found) == n && len(running) == n
 	})
 	return found
 }
