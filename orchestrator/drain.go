@@ -59,7 +59,11 @@ func (d drainPlanner) wantsStandIn(sl *slot, t *api.Task) bool {
 	if !d.lingers(t) || d.surplus[sl.key] || d.mustFinish(t) {
 		return false
 	}
-	return canMove(d.Service, t, d.Nodes) && restartPlanner(d).mayHaveSuccessor(sl, t)
+	if !canMove(d.Service, t, d.Nodes) {
+		return false
+	}
+	cannotWait := d.shutsDown(t) && d.mayOverlap(t, forShutdown) // not even for a rollback
+	return cannotWait || restartPlanner(d).mayHaveSuccessor(sl, t)
 }
 
 // leaving returns the replacement of a task on a draining node. standIn may be nil.

@@ -353,6 +353,9 @@ func (r restartPlanner) mayHaveSuccessor(sl *slot, t *api.Task) bool {
 	if isGlobal(r.Service) && !r.accepts(r.Nodes[sl.key.node]) {
 		return false
 	}
+	if standIn := sl.standInFor(t); standIn != nil && !r.standInFailed(standIn) && r.shutsDown(t) {
+		return true // it may be all that is left of the service
+	}
 	// A rollback replaces an outdated task anyway, when it reaches the slot.
 	return r.rollout.Phase != rolloutstate.RollingBack || !r.outdated[t.ID]
 }

@@ -41,7 +41,7 @@ func (d drainPlanner) markStaying() (changes []Change, next time.Time) {
 				continue // the node limits this wait
 			}
 			if d.expectsStandIn(sl, t) {
-				unplaced := d.unplacedAt(sl.standInFor(t))
+				unplaced := d.unplacedAt(d.successorOf(sl, t))
 				if !reached(unplaced, d.now) {
 					next = earliest(next, unplaced)
 					continue
@@ -57,6 +57,14 @@ func (d drainPlanner) markStaying() (changes []Change, next time.Time) {
 // expectsStandIn reports whether a stand-in may serve before a task stops.
 func (d drainPlanner) expectsStandIn(sl *slot, t *api.Task) bool {
 	return d.wantsStandIn(sl, t) && d.mayOverlap(t, forShutdown)
+}
+
+// successorOf returns the stand-in of a task, or else the new task that a rollout starts in its slot. It may be nil.
+func (d drainPlanner) successorOf(sl *slot, t *api.Task) *api.Task {
+	if standIn := sl.standInFor(t); standIn != nil || !d.outdated[t.ID] {
+		return standIn
+	}
+	return progressOf(sl, d.snapshot).new
 }
 
 // placementTime is how long the scheduler gets to find a node for a stand-in, after the nodes have last changed.

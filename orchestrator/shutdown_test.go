@@ -91,3 +91,38 @@ func TestShutdownKeepsStartOrder(t *testing.T) {
 		}
 	})
 }
+
+// A rollback gives its old tasks no stand-ins, except on a node that cannot wait for their turn.
+func TestShutdownDuringRollback(t *testing.T) {
+	for name, c := range map[string]struct {
+		replicas int
+		order    api.UpdateConfig_UpdateOrder
+	}{
+		"single, start-first":  {1, api.UpdateConfig_START_FIRST},
+		"several, start-first": {3, api.UpdateConfig_START_FIRST},
+		"several, stop-first":  {3, api.UpdateConfig_STOP_FIRST},
+	} {
+		ordered := func(spec *api.ServiceSpec) {
+			spec.Update.Order = c.order
+			spec.Rollback = spec.Update.Copy()
+		}
+		t.Run(name, func(t *testing.T) {
+			simulateDrain(t, c.replicas, ordered, func(s *sim) {
+				s.availability("n2", api.NodeAvailabilityPause)
+				s.image("v2")
+				s.awaitStatus(api.UpdateStatus_COMPLETED)
+				s.availability("n2", api.NodeAvailabilityActive)
+				s.announceShutdown("n1", true)
+				s.rollback()
+				s.await(time.Minute, "all tasks on n1 are told to stop", func() bool {
+					if slices.ContainsFunc(s.tasks(), func(x *api.Task) bool { return label(x, swarmspec.LabelStays) != "" }) {
+						t.Fatalf("the node does not wait for a successor\n%s", s.dump())
+					}
+					return !slices.ContainsFunc(s.tasks(), func(x *api.Task) bool { return x.NodeID == "n1" && !toldToStop(x) })
+				})
+				s.awaitServing("v1", c.replicas)
+				s.awaitOn("n2", c.replicas)
+			})
+		})
+	}
+}

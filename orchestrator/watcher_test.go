@@ -198,6 +198,9 @@ func (w *watcher) stops(s *snapshot, sl *slot) {
 		}) {
 			continue // superseded, and the task that it was to replace still serves
 		}
+		if s.shutsDown(t) && slices.ContainsFunc(sl.live(), serving) {
+			continue // a shutdown has no monitoring window
+		}
 		// A rollout stopped it.
 		proof := false
 		prepared := false
