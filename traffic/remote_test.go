@@ -113,3 +113,26 @@ func TestPoolsWaitForOtherNodes(t *testing.T) {
 		})
 	}
 }
+
+// A drain that a new daemon continues must not take the silence of other nodes for an outage.
+func TestServedWhileOtherNodesAreUnknown(t *testing.T) {
+	for name, learn := range map[string]func(*Table){
+		"reported":   func(table *Table) { table.SetRemote(nil) },
+		"unreported": func(*Table) { time.Sleep(5 * time.Second) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				table := New(Config{SettleRemote: 5 * time.Second})
+				table.Settled()
+				go table.Run(t.Context())
+				if synctest.Wait(); !table.Served("web") {
+					t.Error("the service counts as down before other nodes have reported")
+				}
+				learn(table)
+				if synctest.Wait(); table.Served("web") {
+					t.Error("the service counts as served without a backend")
+				}
+			})
+		})
+	}
+}

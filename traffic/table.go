@@ -371,11 +371,12 @@ func (t *Table) FailOpen() []string {
 	return slices.Sorted(maps.Keys(t.catalogue.open()))
 }
 
-// Served reports whether a task of the service with that ID serves where this node can reach it.
+// Served reports whether a task of the service with that ID serves where this node can reach it. While
+// it waits for the backends of other nodes (Config.SettleRemote), it assumes that one does.
 func (t *Table) Served(serviceID string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.catalogue.served[serviceID] > 0
+	return t.catalogue.served[serviceID] > 0 || !t.NamesComplete()
 }
 
 // Health returns nil while the packet filter is up to date, and otherwise an error
