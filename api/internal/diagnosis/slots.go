@@ -104,15 +104,15 @@ func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 			s.serving++
 		}
 	}
-	began := orchestrator.FailingSince(s.task)
+	began, previous := orchestrator.FailingSince(s.task), predecessor(tasks[i+1:])
 	switch {
 	case completed(s.task):
 		s.completed = true
 		return s, true
 	case failed(s.task):
 		s.failed = s.task
-	case i+1 < len(tasks) && failed(tasks[i+1]) && (!began.IsZero() || s.task.JobIteration != nil):
-		s.failed = tasks[i+1]
+	case previous != nil && failed(previous) && (!began.IsZero() || s.task.JobIteration != nil):
+		s.failed = previous
 		began = cmp.Or(began, orchestrator.FailingSince(s.failed))
 	}
 	if s.failed != nil && rejected(s.failed) && awaitsTurn(s.task, in.Now) {
@@ -126,6 +126,16 @@ func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 		s.failingSince = began
 	}
 	return s, true
+}
+
+// predecessor returns the first of a slot's earlier tasks that has given up its place, or nil. Tasks of other versions
+// may wait or run in between.
+func predecessor(earlier []*api.Task) *api.Task {
+	left := func(t *api.Task) bool { return failed(t) || t.DesiredState > api.TaskStateRunning }
+	if i := slices.IndexFunc(earlier, left); i >= 0 {
+		return earlier[i]
+	}
+	return nil
 }
 
 // loops reports whether a slot's running task is likely to fail too: it is young, and follows two or

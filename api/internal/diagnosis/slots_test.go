@@ -30,9 +30,14 @@ func TestPreparedTaskEndsRejections(t *testing.T) {
 		taskstate.Update(next, func(state *taskstate.State) {
 			state.Restart.FailingSince, state.Restart.DueAt = in.Now.Add(-time.Hour), in.Now.Add(c.due)
 		})
-		s, _ := in.slotOf([]*api.Task{next, before})
-		if s.failingSince.IsZero() == c.failing || (s.failed != nil) != c.failing {
-			t.Errorf("%s: failing since %v because of %v, want failing: %t", name, s.failingSince, s.failed, c.failing)
+		// These have other versions.
+		waiting := &api.Task{Slot: 1, DesiredState: api.TaskStateReady, Status: api.TaskStatus{State: api.TaskStateReady}}
+		running := &api.Task{Slot: 1, DesiredState: api.TaskStateRunning, Status: api.TaskStatus{State: api.TaskStateRunning}}
+		for _, tasks := range [][]*api.Task{{next, before}, {next, waiting, before}, {next, running, waiting, before}} {
+			s, _ := in.slotOf(tasks)
+			if s.failingSince.IsZero() == c.failing || (s.failed != nil) != c.failing {
+				t.Errorf("%s, of %d tasks: failing since %v because of %v, want failing: %t", name, len(tasks), s.failingSince, s.failed, c.failing)
+			}
 		}
 	}
 }
