@@ -31,32 +31,29 @@ func awaited(t *api.Task) []string {
 	return nil
 }
 
-// coming returns Input.Coming. known has the answers so far, by the IDs of services.
-func (in Input) coming(tx store.ReadTx, known map[string]bool) (names []string) {
+// lookAtOthers sets Coming and Stopped, from the tasks and Required. known has the results of isComing so far, by the IDs of services.
+func (in *Input) lookAtOthers(tx store.ReadTx, known map[string]bool) {
+	isAwaited := map[string]bool{}
+	for name := range in.Required {
+		isAwaited[name] = false
+	}
 	for _, t := range in.Tasks {
 		for _, name := range awaited(t) {
-			full, exists := fullName(tx, in.Service.Spec.Annotations.Labels, name)
-			if exists && !slices.Contains(names, name) && in.isComing(tx, storepeek.ServiceNamed(tx, full), known) {
-				names = append(names, name)
-			}
+			isAwaited[name] = true
 		}
 	}
-	return names
-}
-
-// stopped returns Input.Stopped.
-func (in Input) stopped(tx store.ReadTx) (names []string) {
-	others := slices.Collect(maps.Keys(in.Required))
-	for _, t := range in.Tasks {
-		others = append(others, awaited(t)...)
-	}
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(others))) {
+	for _, name := range slices.Sorted(maps.Keys(isAwaited)) {
 		full, exists := fullName(tx, in.Service.Spec.Annotations.Labels, name)
-		if exists && stacks.Stopped(&storepeek.ServiceNamed(tx, full).Spec) {
-			names = append(names, name)
+		if !exists {
+			continue
+		}
+		switch other := storepeek.ServiceNamed(tx, full); {
+		case stacks.Stopped(&other.Spec): // not coming, although it can have a rollout, which is held for ever
+			in.Stopped = append(in.Stopped, name)
+		case isAwaited[name] && in.isComing(tx, other, known):
+			in.Coming = append(in.Coming, name)
 		}
 	}
-	return names
 }
 
 func (in Input) isStopped(name string) bool { return slices.Contains(in.Stopped, name) }
@@ -66,13 +63,10 @@ func (in Input) isComing(tx store.ReadTx, svc *api.Service, known map[string]boo
 	if is, ok := known[svc.ID]; ok {
 		return is
 	}
-	if stacks.Stopped(&svc.Spec) {
-		return false // although it can have a rollout, which is held for ever
-	}
 	known[svc.ID] = false // for a cycle
 	// It gets no Served: a database that is down while it recovers is still coming.
 	other := Input{ServiceView: objects.ServiceView{Service: svc, Tasks: storepeek.TasksOf(tx, svc.ID), Nodes: in.Nodes}, Now: in.Now}
-	other.Coming = other.coming(tx, known)
+	other.lookAtOthers(tx, known)
 	d := Of(other)
 	runs := d.Job && slices.ContainsFunc(other.Tasks, func(t *api.Task) bool { return t.Status.State <= api.TaskStateRunning })
 	arrived := (d.Job || d.Serving > 0) && in.Now.Sub(d.Since) < stepLimit

@@ -70,7 +70,7 @@ func TestSlowFirstDeploy(t *testing.T) {
 			if err := s.Update(func(tx store.Tx) error { return errors.Join(migrate.save(tx, "migrate"), db.save(tx, "db")) }); err != nil {
 				t.Fatal(err)
 			}
-			s.View(func(tx store.ReadTx) { web.Coming = web.coming(tx, map[string]bool{}) })
+			s.View(func(tx store.ReadTx) { web.lookAtOthers(tx, map[string]bool{}) })
 			if d := Of(web.Input); d.State != c.want {
 				t.Errorf("web is %s: %s", d.State, d.Summary)
 			}
@@ -113,7 +113,7 @@ func TestStoppedDependency(t *testing.T) {
 		if err := s.Update(func(tx store.Tx) error { return db.save(tx, "db") }); err != nil {
 			t.Fatal(err)
 		}
-		s.View(func(tx store.ReadTx) { web.Stopped = web.stopped(tx) })
+		s.View(func(tx store.ReadTx) { web.lookAtOthers(tx, map[string]bool{}) })
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}

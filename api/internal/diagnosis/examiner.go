@@ -116,12 +116,11 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 			in.Jobs, in.Needs = in.awaitedJobs(tx), needs(tx, svc)
 			in.hidden = in.hiddenFromPeers(storepeek.EachService(tx))
 			in.Undone = undoneRevision(tx, svc)
-			in.Coming = in.coming(tx, coming)
-			for _, job := range in.Jobs {
-				job.Coming = job.coming(tx, coming)
-			}
 			in.Required, in.IgnoredLabels = requiredBy(tx, svc), x.ignoredLabels(svc)
-			in.Stopped = in.stopped(tx)
+			in.lookAtOthers(tx, coming)
+			for _, job := range in.Jobs {
+				job.lookAtOthers(tx, coming)
+			}
 			var err error
 			if in.Served, err = served.Of(tx, svc.ID); err != nil {
 				x.Log.Warn("cannot read whether service has served", "service", in.name(), "err", err)
