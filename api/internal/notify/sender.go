@@ -35,7 +35,6 @@ type sender struct {
 	leading, watching desk // for the ledger in the store, and for own
 	own               ownLedger
 	unsaved           bool // own is not in its file
-	disowned          bool // another manager does not count this one, as after a demotion that it has missed
 }
 
 // ownLedger is the content of ownFile.
@@ -202,12 +201,16 @@ func (s *sender) watchLeader(ctx context.Context, missing error) {
 	if s.unsaved {
 		s.keep(s.own.ledger)
 	}
-	s.disowned = false
 	s.watching.observe(s.own.ledger, leaderView(s.NodeName, missing), s.hook.After, time.Now())
-	if next, changed := s.plan(&s.watching, s.own.ledger); changed && (len(s.own.Open) > 0 || s.speaksForManagers(ctx)) {
+	next, speaks := s.plan(&s.watching, s.own.ledger)
+	disowned := false
+	if speaks && len(s.own.Open) == 0 {
+		speaks, disowned = s.speaksForManagers(ctx)
+	}
+	if speaks {
 		s.keep(next)
 	}
-	s.update(func(state *State) { state.Watching, state.Incidents = !s.disowned, s.own.keys() })
+	s.update(func(state *State) { state.Watching, state.Incidents = !disowned, s.own.keys() })
 	if s.deliver(ctx, &s.watching.attempts, s.own.Pending) {
 		s.own.Pending = nil
 		s.keep(s.own.ledger)
@@ -215,13 +218,17 @@ func (s *sender) watchLeader(ctx context.Context, missing error) {
 }
 
 // speaksForManagers reports whether this manager is the one to report a missing leader: the first by ID of those
-// that reach each other, unless one of them has a leader, has reported already, or does not count this one.
-func (s *sender) speaksForManagers(ctx context.Context) bool {
+// that reach each other, unless one of them has a leader or has reported already. It is
+// disowned, and silent, if one does not count it, as after a demotion that it has missed.
+func (s *sender) speaksForManagers(ctx context.Context) (speaks, disowned bool) {
 	others, errs := s.askManagers(ctx) // some are expected to be lost
-	s.disowned = slices.ContainsFunc(errs, func(err error) bool { return grpcstatus.Code(err) == codes.PermissionDenied })
-	return !s.disowned && !slices.ContainsFunc(others, func(o State) bool {
+	if slices.ContainsFunc(errs, func(err error) bool { return grpcstatus.Code(err) == codes.PermissionDenied }) {
+		return false, true
+	}
+	leftToOther := slices.ContainsFunc(others, func(o State) bool {
 		return o.HasLeader || len(o.Incidents) > 0 || o.Watching && o.NodeID < s.Cluster.NodeID()
 	})
+	return !leftToOther, false
 }
 
 // keep replaces this manager's own ledger. A full disk may be why there is no leader, so it stops no message.
