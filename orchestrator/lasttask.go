@@ -9,7 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/liveness"
-	"satld/internal/model/stopmark"
+	"satld/internal/model/stacks"
 	"satld/internal/model/traits"
 	"satld/swarmspec"
 )
@@ -164,7 +164,7 @@ func (s *snapshot) spared(t *api.Task) bool {
 
 // mayGoLast reports whether the user has asked for a task's stop even if no other task serves then.
 func (s *snapshot) mayGoLast(t *api.Task) bool {
-	if s.scaledToZero() || s.stopped() || s.volumeLost(t) {
+	if s.stopped() || s.volumeLost(t) {
 		return true
 	}
 	if liveness.Absent(t) {
@@ -194,11 +194,8 @@ func (s *snapshot) mayGoLast(t *api.Task) bool {
 	return !s.expectsRelief(t)
 }
 
-// stopped reports whether `satl compose stop` has stopped a global service. Other constraints that no node meets may be a mistake.
-func (s *snapshot) stopped() bool {
-	p := s.Service.Spec.Task.Placement
-	return isGlobal(s.Service) && p != nil && stopmark.In(nil, p.Constraints)
-}
+// stopped reports whether the user wants no task to run. Constraints that merely fit no node may be a mistake.
+func (s *snapshot) stopped() bool { return stacks.Stopped(&s.Service.Spec) }
 
 // breaksConstraints reports whether the constraints require a task to leave its node.
 func (s *snapshot) breaksConstraints(t *api.Task) bool {
