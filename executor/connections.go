@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"satld/executor/internal/load"
 	"satld/executor/internal/outlier"
 	"satld/executor/internal/stop"
 	"satld/internal/host/sockets"
@@ -39,7 +38,7 @@ func losesClients(r Record) bool {
 // moveClients closes the connections of a task whenever it is withdrawn or ejected while another one serves, until ctx
 // ends. They are closed in the task's own network stack, which all of them reach, through whichever node or address.
 func (r *run) moveClients(ctx context.Context) {
-	var alone time.Time  // when it was last withdrawn, and no other task served
+	var alone time.Time  // when it was last withdrawn, and no other task served, even out of reach
 	needed := time.Now() // when no other task last had its share
 	done := false        // clients that still connect want this very task
 	queued := false      // it may still work off requests
@@ -48,10 +47,11 @@ func (r *run) moveClients(ctx context.Context) {
 		queued = r.mayHaveQueue(queued)
 		switch withdrawn, replaced := r.standing(); {
 		case !replaced:
-			if done, pruned, needed = false, false, time.Now(); withdrawn {
+			done, pruned, needed = false, false, time.Now()
+			if withdrawn && !r.othersServe(r.c.record()) {
 				alone = time.Now()
 			}
-		case queued && time.Since(needed) < load.Patience:
+		case queued && time.Since(needed) < condition.Patience:
 			// Its clients would overload the others, and never return.
 			if !pruned && r.c.record().Load == condition.Stalled && time.Since(needed) >= traffic.RecoveryGrace {
 				pruned = true
@@ -64,6 +64,11 @@ func (r *run) moveClients(ctx context.Context) {
 			_, done = r.standing()
 		}
 	}
+}
+
+// othersServe reports whether another task of a task's service is known to serve.
+func (s *supervisor) othersServe(rec Record) bool {
+	return s.backends.table.Availability(rec.ServiceName, rec.ID).Serves()
 }
 
 // mayHaveQueue reports whether the task is busy, or may be because the other tasks are. before is the last
@@ -140,7 +145,7 @@ func (r *run) closeConnections(ctx context.Context) error {
 func (r *run) closeUnused(ctx context.Context) {
 	rec := r.c.record()
 	clients, err := r.clients(ctx, rec)
-	unused := slices.DeleteFunc(clients, func(c sockets.Conn) bool { return !outlier.Unused(c, load.Patience) })
+	unused := slices.DeleteFunc(clients, func(c sockets.Conn) bool { return !outlier.Unused(c, condition.Patience) })
 	if len(unused) > 0 {
 		err = r.probes.sampler.Drop(ctx, rec.RuntimeID(), unused)
 	}

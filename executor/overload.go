@@ -77,14 +77,14 @@ func (w *loadWatch) around(id string, s healthcheck.Settings, made probe.Probe) 
 			// Beside a calm task its failures count, so that it is withdrawn.
 			result.Busy, result.Patience = !w.backends.choice(rec).BesideCalm, math.MaxInt64
 		case s.ReplaceAfter == 0 && result.Phase != probe.PhaseConnect && w.willFailOpen(rec):
-			result.Patience = load.Patience // it may still serve, and nothing else does
+			result.Patience = condition.Patience // it may still serve, and nothing else does
 		}
 		return result
 	}
 }
 
 func (w *loadWatch) willFailOpen(rec Record) bool {
-	return rec.FailOpen && !w.backends.table.Availability(rec.ServiceName, rec.ID).Serves()
+	return rec.FailOpen && !w.othersServe(rec)
 }
 
 // addCheck takes the result of a check for ejection that has repeated a probe.
@@ -107,7 +107,7 @@ func (w *loadWatch) add(p *gaugedProbe, r probe.Result) {
 	mayOverlap := p.settings.Kind.Connects() || rec.Preset || rec.FailOpen
 	if load.SymptomOf(r) == load.TimedOut && mayOverlap {
 		p.gauge.AddTimeout(r)
-		w.probeLate(&p.late, p.probe, max(load.Patience, p.gauge.Timeout), func(r probe.Result) {
+		w.probeLate(&p.late, p.probe, max(condition.Patience, p.gauge.Timeout), func(r probe.Result) {
 			p.gauge.AddLate(r)
 			w.publish(p, r)
 		})
@@ -168,29 +168,38 @@ func (w *loadWatch) end(ctx context.Context) error {
 }
 
 // spares reports whether an unhealthy task keeps running, because it may yet turn out to be busy. Its successor
-// need not wait for that. Shortly before it is given up, it gets its last call. w may be nil.
+// need not wait for that. w may be nil.
 func (w *loadWatch) spares(rec Record) bool {
 	if w == nil || !rec.Preset || !rec.Phase.Passed() {
 		return false
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	patience := load.Patience
-	if s := w.live.settings; s.ReplaceAfter > 0 {
+	return !w.live.hopelessAt(time.Now())
+}
+
+// giveLastCall probes a spared task afresh if it is about to be given up.
+func (w *loadWatch) giveLastCall() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	p := &w.live
+	if w.stopped || p.late == nil || !p.hopelessAt(time.Now().Add(load.LastCall)) {
+		return
+	}
+	w.probeLate(&p.lastCall, p.probe, load.LastCall, func(r probe.Result) {
+		if r.Passed() {
+			w.add(p, r)
+		}
+	})
+}
+
+// hopelessAt reports whether the task is given up at a time, unless the probe passes until then.
+func (p *gaugedProbe) hopelessAt(at time.Time) bool {
+	patience := condition.Patience
+	if s := p.settings; s.ReplaceAfter > 0 {
 		patience = min(patience, time.Duration(s.ReplaceAfter-1)*s.Interval)
 	}
-	p, now := &w.live, time.Now()
-	if p.gauge.Hopeless(now, patience) {
-		return false
-	}
-	if p.gauge.Hopeless(now.Add(load.LastCall), patience) && p.late != nil && !w.stopped {
-		w.probeLate(&p.lastCall, p.probe, load.LastCall, func(r probe.Result) {
-			if r.Passed() {
-				w.add(p, r)
-			}
-		})
-	}
-	return true
+	return p.gauge.Hopeless(at, patience)
 }
 
 // rulesOutQueue reports whether a probe shows that the task's clients would wait in vain. w may be nil.

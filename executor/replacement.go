@@ -48,7 +48,7 @@ func (r *run) mayLackQuorum(rec Record) bool {
 	if t == nil || !rec.Preset || !rec.Phase.Passed() {
 		return false
 	}
-	return traits.OfTask(t).Members && !r.backends.table.Availability(rec.ServiceName, rec.ID).Serves()
+	return traits.OfTask(t).Members && !r.othersServe(rec)
 }
 
 // answer is the leader's answer to a request for a replacement.
@@ -60,10 +60,11 @@ type answer struct {
 // requestReplacement asks the leader whether an unhealthy task may be stopped, unless a request is under way or was
 // just refused. Meanwhile the task is withdrawn, and still probed.
 func (r *run) requestReplacement(rec Record) {
-	switch {
+	switch watch := r.c.load.Load(); {
 	case !rec.Replaceable():
 		r.leaderless = time.Time{}
-	case r.c.load.Load().spares(rec):
+	case watch.spares(rec):
+		watch.giveLastCall()
 		r.askAgain = time.After(permissionInterval)
 	case !r.needsPermission(rec):
 		r.stopUnhealthy("task unhealthy: withdrawn, stopping")

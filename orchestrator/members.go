@@ -29,8 +29,6 @@ const (
 	fewestMembers = 3
 	// rejoinTime is how long the members get to find each other after one has started.
 	rejoinTime = 30 * time.Second
-	// doubtTime is how long a node waits for a late probe.
-	doubtTime = 30 * time.Second
 )
 
 func (s *snapshot) hasMembers() bool { return traits.OfService(&s.Service.Spec).Members }
@@ -92,7 +90,7 @@ func (s *snapshot) bindsToQuorum(t *api.Task) bool {
 // mayOnlyBeBusy reports whether a withdrawn member passes its probe late, or its late probe may still be waiting.
 func (s *snapshot) mayOnlyBeBusy(t *api.Task) bool {
 	c := condition.Of(t)
-	inDoubt := c.Stalled && s.now.Sub(since(t)) < doubtTime
+	inDoubt := c.Stalled && s.now.Sub(since(t)) < condition.Patience
 	return withdrawn(t) && (inDoubt || c.Overload != condition.NoOverload)
 }
 

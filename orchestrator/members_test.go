@@ -160,7 +160,7 @@ func TestDrainSparesAMemberThatMayOnlyBeBusy(t *testing.T) {
 				s.keepAway("n3")
 				s.drain("n1")
 				s.reportCondition(member, c.condition)
-				if soon, late := spared(doubtTime/2), spared(doubtTime); soon != c.soon || late != c.late {
+				if soon, late := spared(condition.Patience/2), spared(condition.Patience); soon != c.soon || late != c.late {
 					t.Errorf("spared at first: %t, later: %t", soon, late)
 				}
 			})

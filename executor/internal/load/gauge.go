@@ -10,9 +10,6 @@ import (
 )
 
 const (
-	// Patience is how long a late probe waits, how long a pass is evidence of success, and how long a task is kept
-	// without any. Servers such as gunicorn allow a request that long.
-	Patience = 30 * time.Second
 	// LastCall is how long before the end of its patience a task gets a fresh probe. A hang that is over may have swallowed the late one.
 	LastCall = 8 * time.Second
 	// Memory is how long a busy task must pass in its usual time until it is calm.
@@ -87,9 +84,9 @@ func (g *Gauge) AddLate(r probe.Result) {
 // passLasts returns how long the last pass is evidence of success. A probe gets into a full queue only by chance.
 func (g *Gauge) passLasts() time.Duration {
 	if g.full.After(g.passed) {
-		return 3 * Patience
+		return 3 * condition.Patience
 	}
-	return Patience
+	return condition.Patience
 }
 
 func (g *Gauge) addPass(r probe.Result) {

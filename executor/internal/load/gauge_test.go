@@ -76,7 +76,7 @@ func TestGauge(t *testing.T) {
 	} {
 		var g Gauge
 		now := play(&g, c.results)
-		if load, hopeless := Of(&g), g.Hopeless(now, Patience); load != c.load || hopeless != c.hopeless {
+		if load, hopeless := Of(&g), g.Hopeless(now, condition.Patience); load != c.load || hopeless != c.hopeless {
 			t.Errorf("%s: load %d, hopeless %t", c.name, load, hopeless)
 		}
 	}

@@ -4,6 +4,7 @@ package condition
 
 import (
 	"net/netip"
+	"time"
 
 	"satld/internal/model/datapath"
 )
@@ -85,6 +86,10 @@ const (
 	Shedding             // it answers its liveness probe only with 429 or 503
 	Busy                 // it passes late, or now and then
 )
+
+// Patience is how long a late probe waits, how long a pass is evidence of success, and how long a task is kept
+// without any. Servers such as gunicorn allow a request that long.
+const Patience = 30 * time.Second
 
 // Overloaded reports whether the task still answers, but does not keep up.
 func (l Load) Overloaded() bool { return l == Shedding || l == Busy }
