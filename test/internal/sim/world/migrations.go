@@ -28,6 +28,15 @@ func (p *process) migrate() {
 	})
 }
 
+// forgetMigrations drops the later versions of a removed service when a step creates another of its name.
+func (w *world) forgetMigrations(create schedule.Step) {
+	w.readSpecs()
+	first := schedule.Default.With(create.Settings...)[schedule.Version]
+	if w.serviceNamed(create.Service) == nil && w.migrated[create.Service] > first {
+		delete(w.migrated, create.Service)
+	}
+}
+
 // checkMigrated judges the start of a process whose version has a migration.
 func (p *process) checkMigrated() {
 	w, s := p.m.w, p.service

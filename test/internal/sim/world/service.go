@@ -90,9 +90,6 @@ func (s *service) announce(step schedule.Step) (refused func()) {
 
 // change records a new spec.
 func (s *service) change(spec schedule.Service) {
-	if len(s.specs) == 0 && s.w.migrated[s.name] > spec[schedule.Version] {
-		delete(s.w.migrated, s.name) // that was for a removed service, and versions begin again
-	}
 	if s.spec[schedule.Replicas] > 1 {
 		s.replica.soleSince = time.Now()
 	}
