@@ -23,7 +23,7 @@ const (
 	// nodeSettles is how long a node must be unchanged before tasks move there: one that
 	// comes and goes gets none.
 	nodeSettles = time.Minute
-	// moveRetry is the wait after a move that failed.
+	// moveRetry is the wait after a move that failed. See also restsUntil.
 	moveRetry = time.Hour
 )
 
@@ -159,7 +159,20 @@ func (b balancePlanner) begin() (changes []Change, next time.Time) {
 	if !improves(own[t.NodeID]-own[to], b.Balance.load[t.NodeID]-b.Balance.load[to]) || b.strands(own, t, to) {
 		return nil, next
 	}
+	onlyForOthers := own[t.NodeID]-own[to] < 2
+	if rested := b.restsUntil(t); onlyForOthers && rested.After(b.now) {
+		return nil, earliest(next, rested)
+	}
 	return []Change{b.move(t, to)}, time.Time{}
+}
+
+// restsUntil returns until when a task that has moved does not make way for those of other services. These
+// come and go, in a crash loop or with each run of a job.
+func (b balancePlanner) restsUntil(t *api.Task) time.Time {
+	if b.stateOf(t).Rebalance.NodeID == "" {
+		return time.Time{}
+	}
+	return createdAt(t).Add(moveRetry)
 }
 
 // calmTask returns the only task of a slot if it serves and stays on its node, or else nil.
@@ -207,7 +220,7 @@ func (b balancePlanner) strands(own map[string]int, t *api.Task, to string) bool
 
 // improves reports whether a move makes the cluster more even. own and all are how many more
 // tasks the old node has than the new one: of this service, and in total. Each move brings the
-// cluster closer to a state without moves, so tasks never move back and forth.
+// cluster closer to a state without moves, unless other tasks come and go.
 func improves(own, all int) bool { return own >= 2 || own == 1 && all >= 2 }
 
 // move creates a task on another node that will take over from t.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
 )
 
 // perNode returns how many serving tasks each node has: "n1:3 n2:3".
@@ -140,4 +141,38 @@ func TestFailingTasksAreNoLoad(t *testing.T) {
 	if load := balanceOf(slices.Values(tasks)).load; load["n1"] != 0 || load["n2"] != 1 {
 		t.Errorf("load %v, want only the task that has recovered", load)
 	}
+}
+
+// The tasks of another service follow the one that has moved, as those of a job may.
+func TestRebalanceRestsBetweenMoves(t *testing.T) {
+	simulate(t, 2, func(s *sim) {
+		s.create(movable(1))
+		s.awaitServing("v1", 1)
+		crowd := func() (from string) {
+			from = s.serving()[0].NodeID
+			spec := simSpec(3, func(spec *api.ServiceSpec) {
+				spec.Annotations.Name = "other"
+				spec.Task.Placement = &api.Placement{Constraints: []string{"node.id==" + from}}
+			})
+			s.update(func(tx store.Tx) error {
+				if old := store.GetService(tx, "other"); old != nil {
+					old.Spec, old.SpecVersion = spec, &api.Version{Index: old.SpecVersion.Index + 1}
+					return store.UpdateService(tx, old)
+				}
+				return store.CreateService(tx, &api.Service{ID: "other", Spec: spec, SpecVersion: &api.Version{}})
+			})
+			return from
+		}
+		awaitMove := func(from string) time.Duration {
+			return s.await(2*moveRetry, "the task leaves the crowded node", func() bool {
+				return len(s.serving()) == 1 && s.serving()[0].NodeID != from
+			})
+		}
+		if took := awaitMove(crowd()); took > 2*nodeSettles {
+			t.Errorf("the first move came after %v", took)
+		}
+		if took := awaitMove(crowd()); took < moveRetry-time.Minute {
+			t.Errorf("the task moved again after %v", took)
+		}
+	})
 }
