@@ -55,6 +55,9 @@ func (s *service) halfDeployed(tx store.ReadTx) string {
 	if job == nil || !led || s.removed || s.cancelled {
 		return ""
 	}
+	if s.spec[schedule.Stacked] == schedule.Atomically && storepeek.Service(tx, s.id) == nil {
+		return "" // its first deploy is undone, so the migration is that of an earlier service of its name
+	}
 	migration, err := operator.JobSettings(job.Spec.Task.GetContainer().Env)
 	if err != nil {
 		return err.Error()
