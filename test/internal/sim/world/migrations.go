@@ -22,18 +22,24 @@ func (p *process) migrate() {
 				p.end(1, "fails")
 			} else if p.running() {
 				w.migrated[p.migrates] = max(w.migrated[p.migrates], p.revision[schedule.Version])
+				w.lastMigrated[p.migrates] = p.revision[schedule.Version]
 				p.end(0, "completes")
 			}
 		})
 	})
 }
 
-// forgetMigrations drops the later versions of a removed service when a step creates another of its name.
+// forgetMigrations drops the versions of a removed service when a step creates another of its name. Only a last
+// run of the same version still counts, because its job has stayed.
 func (w *world) forgetMigrations(create schedule.Step) {
 	w.readSpecs()
 	first := schedule.Default.With(create.Settings...)[schedule.Version]
-	if w.serviceNamed(create.Service) == nil && w.migrated[create.Service] > first {
-		delete(w.migrated, create.Service)
+	if w.serviceNamed(create.Service) != nil {
+		return
+	}
+	delete(w.migrated, create.Service)
+	if w.lastMigrated[create.Service] == first {
+		w.migrated[create.Service] = first
 	}
 }
 
