@@ -168,6 +168,35 @@ func TestDrainSparesAMemberThatMayOnlyBeBusy(t *testing.T) {
 	}
 }
 
+// To a new leader, a member's status is as old as the last one's loss.
+func TestUpdateAwaitsTheReportOfABrokenMember(t *testing.T) {
+	for name, recovered := range map[string]bool{"recovered": true, "still broken": false} {
+		t.Run(name, func(t *testing.T) {
+			simulateMembers(t, specWith(0, withMembers), func(s *sim) {
+				member := s.member(2)
+				stays := func() bool {
+					time.Sleep(20 * time.Second)
+					return slices.ContainsFunc(s.tasks(), func(x *api.Task) bool { return x.ID == member.ID && isLive(x) })
+				}
+				s.keepAway("n3")
+				s.reportCondition(member, condition.Condition{Health: condition.Replaceable})
+				s.node("n2", func(n *api.Node) { n.Status.State = api.NodeStatus_UNKNOWN })
+				s.image("v2")
+				if !stays() {
+					t.Fatalf("the member is stopped before its node has reported\n%s", s.dump())
+				}
+				s.up("n2")
+				if recovered {
+					s.reportCondition(member, condition.Condition{})
+				}
+				if stays() != recovered {
+					t.Errorf("the member stays: %t\n%s", !recovered, s.dump())
+				}
+			})
+		})
+	}
+}
+
 func TestOtherServicesNeedNoMajority(t *testing.T) {
 	for name, spec := range map[string]api.ServiceSpec{"no preset": simSpec(0, withMembers), "no members": specWith(0, withVolume)} {
 		t.Run(name, func(t *testing.T) {
