@@ -3,6 +3,7 @@
 package httpx
 
 import (
+	"context"
 	"io"
 	"log/slog"
 	"net/http"
@@ -35,5 +36,20 @@ func TestRestOfBodyIsRead(t *testing.T) {
 	defer resp.Body.Close()
 	if n := <-left; n != 0 || resp.StatusCode != http.StatusOK {
 		t.Errorf("%s, and %d bytes are unread", resp.Status, n)
+	}
+}
+
+// A server that stops ends the contexts of its requests, while their clients still wait.
+func TestInterruptedRequestIsNoSuccess(t *testing.T) {
+	ctx, stop := context.WithCancel(t.Context())
+	rt := NewRouter(nil, "1", slog.New(slog.DiscardHandler))
+	rt.WhileLoading().Post("/remove", func(_ http.ResponseWriter, r *http.Request) error {
+		stop()
+		return r.Context().Err()
+	})
+	answer := httptest.NewRecorder()
+	rt.ServeHTTP(answer, httptest.NewRequestWithContext(ctx, http.MethodPost, "/remove", nil))
+	if answer.Code != http.StatusServiceUnavailable || !strings.Contains(answer.Body.String(), "may or may not have taken effect") {
+		t.Errorf("status %d: %s", answer.Code, answer.Body)
 	}
 }

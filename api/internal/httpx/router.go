@@ -197,11 +197,17 @@ func (rt Router) recoverPanic(w *response, r *http.Request) {
 	rt.writeError(w, r, fmt.Errorf("internal error: %v", v))
 }
 
+// interrupted is the error of a request whose context has ended.
+const interrupted = "satld stops, or its node changes its role or address: the request may or may not have taken effect"
+
 // writeError renders err as Docker does: {"message": ...}, or plain text for
 // clients older than the oldest supported version.
 func (rt Router) writeError(w *response, r *http.Request, err error) {
 	if r.Context().Err() != nil {
-		return // the client is gone
+		if !w.started { // the client may still be there, and would take no answer for 200
+			writeMessage(w, http.StatusServiceUnavailable, interrupted)
+		}
+		return
 	}
 	status := Status(err)
 	log := rt.log.With("method", r.Method, "path", r.URL.Path, "status", status, "err", err)
