@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/containerd/errdefs"
+
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/cluster/nodeapi"
@@ -25,6 +27,8 @@ const (
 	// as the node answers an empty order, sent after each pingPause, within pingTimeout.
 	pingPause   = 2 * time.Second
 	pingTimeout = 8 * time.Second
+	// retryPause is how long a node gets to answer again after it has ended a request, as for a change of its role.
+	retryPause = time.Second
 )
 
 // order asks a node to probe some of its tasks.
@@ -66,7 +70,11 @@ func (h *Handler) ask(ctx context.Context, nodeID string, o order) (answers map[
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() { cancel(awaitSilence(ctx, n)) }()
-	switch err := n.Ask(ctx, http.MethodPost, nodePath, nil, o, &answers); {
+	err = n.Ask(ctx, http.MethodPost, nodePath, nil, o, &answers)
+	if errdefs.IsUnavailable(err) && loop.Sleep(ctx, retryPause) {
+		err = n.Ask(ctx, http.MethodPost, nodePath, nil, o, &answers)
+	}
+	switch {
 	case nodeapi.IsTooOld(err):
 		return nil, fmt.Errorf("node %s runs an earlier release, which cannot try probes: upgrade its satld", n.Host())
 	case err != nil:
@@ -113,6 +121,9 @@ func (h *Handler) serveOrder(w http.ResponseWriter, r *http.Request) error {
 		})
 	}
 	wg.Wait()
+	if err := r.Context().Err(); err != nil {
+		return err
+	}
 	return httpx.WriteJSON(w, http.StatusOK, answers)
 }
 
