@@ -27,8 +27,8 @@ const (
 	// as the node answers an empty order, sent after each pingPause, within pingTimeout.
 	pingPause   = 2 * time.Second
 	pingTimeout = 8 * time.Second
-	// retryPause is how long a node gets to answer again after it has ended a request, as for a change of its role.
-	retryPause = time.Second
+	// returnTime is how long a node gets to serve again after it has ended a request, and then to show that.
+	returnTime = time.Second
 )
 
 // order asks a node to probe some of its tasks.
@@ -71,7 +71,7 @@ func (h *Handler) ask(ctx context.Context, nodeID string, o order) (answers map[
 	defer cancel(nil)
 	go func() { cancel(awaitSilence(ctx, n)) }()
 	err = n.Ask(ctx, http.MethodPost, nodePath, nil, o, &answers)
-	if errdefs.IsUnavailable(err) && loop.Sleep(ctx, retryPause) {
+	if errdefs.IsUnavailable(err) && isBack(ctx, n) {
 		err = n.Ask(ctx, http.MethodPost, nodePath, nil, o, &answers)
 	}
 	switch {
@@ -81,6 +81,16 @@ func (h *Handler) ask(ctx context.Context, nodeID string, o order) (answers map[
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
 	return answers, nil
+}
+
+// isBack reports whether a node has only interrupted its requests, as for a change of its role.
+func isBack(ctx context.Context, n nodeapi.Node) bool {
+	if !loop.Sleep(ctx, returnTime) {
+		return false
+	}
+	ping, cancel := context.WithTimeout(ctx, returnTime)
+	defer cancel()
+	return n.Ask(ping, http.MethodPost, nodePath, nil, order{}, nil) == nil
 }
 
 // awaitSilence returns an error once a node does not answer, and nil if ctx ends first.
