@@ -143,7 +143,7 @@ func (j *job) start(p *process) {
 	if p.revision.Has(schedule.AfterWeb) && !slices.ContainsFunc(j.w.services, served) {
 		j.w.broken(sim.JobWaits, "%v starts before web has served", p)
 	}
-	if p.revision.Has(schedule.Migration) && j.w.migrated[operator.JobName] < p.revision[schedule.Version] {
+	if p.revision.Has(schedule.Migration) && j.w.versionsOf(operator.JobName).migrated < p.revision[schedule.Version] {
 		j.w.broken(sim.JobWaits, "%v starts before its migration has completed", p)
 	}
 }

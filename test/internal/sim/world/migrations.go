@@ -13,6 +13,36 @@ import (
 // migrationTime is longer than a rollout waits for the rest of its deploy.
 const migrationTime = 8 * time.Second
 
+// versions is what the services of one name have deployed and migrated. The job of a migration outlives its service.
+type versions struct {
+	deployed     int // the newest one that a step has named
+	removed      int // deployed, when the present service was created
+	migrated     int // the newest one whose migration has completed, and counts for the present service
+	lastMigrated int // that of the last migration that has completed
+}
+
+func (w *world) versionsOf(name string) *versions {
+	if w.versions[name] == nil {
+		w.versions[name] = new(versions)
+	}
+	return w.versions[name]
+}
+
+// noteVersion records the version of a step. A new service begins with the first one again, and needs no migration
+// only if that has just run.
+func (w *world) noteVersion(step schedule.Step) {
+	v, version := w.versionsOf(step.Service), schedule.Default.With(step.Settings...)[schedule.Version]
+	if step.Op == schedule.Create {
+		if w.readSpecs(); w.serviceNamed(step.Service) == nil {
+			v.removed, v.migrated = v.deployed, 0
+			if v.lastMigrated == version {
+				v.migrated = version
+			}
+		}
+	}
+	v.deployed = max(v.deployed, version)
+}
+
 // migrate runs the process of a migration.
 func (p *process) migrate() {
 	w := p.m.w
@@ -21,37 +51,24 @@ func (p *process) migrate() {
 			if p.revision[schedule.Migration] == schedule.BadMigration {
 				p.end(1, "fails")
 			} else if p.running() {
-				w.migrated[p.migrates] = max(w.migrated[p.migrates], p.revision[schedule.Version])
-				w.lastMigrated[p.migrates] = p.revision[schedule.Version]
+				v := w.versionsOf(p.migrates)
+				v.lastMigrated = p.revision[schedule.Version]
+				v.migrated = max(v.migrated, v.lastMigrated)
 				p.end(0, "completes")
 			}
 		})
 	})
 }
 
-// forgetMigrations drops the versions of a removed service when a step creates another of its name. Only a last
-// run of the same version still counts, because its job has stayed.
-func (w *world) forgetMigrations(create schedule.Step) {
-	w.readSpecs()
-	first := schedule.Default.With(create.Settings...)[schedule.Version]
-	if w.serviceNamed(create.Service) != nil {
-		return
-	}
-	delete(w.migrated, create.Service)
-	if w.lastMigrated[create.Service] == first {
-		w.migrated[create.Service] = first
-	}
-}
-
 // checkMigrated judges the start of a process whose version has a migration.
 func (p *process) checkMigrated() {
 	w, s := p.m.w, p.service
-	if w.readSpecs(); p.revision.Has(schedule.Migration) && w.migrated[s.name] < p.revision[schedule.Version] && !s.waived {
+	if w.readSpecs(); p.revision.Has(schedule.Migration) && w.versionsOf(s.name).migrated < p.revision[schedule.Version] && !s.waived {
 		w.broken(sim.Migrated, "%v starts before its migration has completed", p)
 	}
 }
 
 // migrationWasRefused reports whether full disks may have taken all attempts of the migration that the service lacks.
 func (s *service) migrationWasRefused() bool {
-	return s.w.migrated[s.name] < s.spec[schedule.Version] && s.w.refusals() > operator.MigrationRetries
+	return s.w.versionsOf(s.name).migrated < s.spec[schedule.Version] && s.w.refusals() > operator.MigrationRetries
 }

@@ -39,7 +39,7 @@ func (s *service) checkRelease(tx store.ReadTx, stored *api.Service) {
 	if ran && status.State >= api.UpdateStatus_ROLLBACK_STARTED {
 		s.w.broken(sim.Released, "the rollback of %s runs its migration", s.name)
 	}
-	if ran && s.w.migrated[s.name] == spec[schedule.Version] {
+	if ran && s.w.versionsOf(s.name).migrated == spec[schedule.Version] {
 		return // its own migration has completed, and the next deploy has begun since the last check
 	}
 	migration, err := operator.JobSettings(job.Spec.Task.GetContainer().Env)
@@ -55,16 +55,16 @@ func (s *service) halfDeployed(tx store.ReadTx) string {
 	if job == nil || !led || s.removed || s.cancelled {
 		return ""
 	}
-	if s.spec[schedule.Stacked] == schedule.Atomically && storepeek.Service(tx, s.id) == nil {
-		return "" // its first deploy is undone, so the migration is that of an earlier service of its name
-	}
 	migration, err := operator.JobSettings(job.Spec.Task.GetContainer().Env)
 	if err != nil {
 		return err.Error()
 	}
 	version := migration[schedule.Version]
 	reached := slices.ContainsFunc(s.specs, func(spec schedule.Service) bool { return spec[schedule.Version] >= version })
-	completed := migration[schedule.Migration] == schedule.GoodMigration && s.w.migrated[s.name] >= version
+	if version <= s.w.versionsOf(s.name).removed {
+		return "" // an undo or a rollback has returned the migration to the version of a removed service
+	}
+	completed := migration[schedule.Migration] == schedule.GoodMigration && s.w.versionsOf(s.name).migrated >= version
 	if completed && !reached {
 		return fmt.Sprintf("the migration of %s to v%d has completed, and the deploy does not go on", s.name, version)
 	}

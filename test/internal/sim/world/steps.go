@@ -112,9 +112,7 @@ func (w *world) command(step schedule.Step) {
 			}
 			w.rolesChanged = time.Now()
 		}
-		if step.Op == schedule.Create {
-			w.forgetMigrations(step)
-		}
+		w.noteVersion(step)
 		s := w.serviceNamed(step.Service)
 		if s != nil {
 			s.doomed = s.doomed || step.Op == schedule.Remove

@@ -40,17 +40,15 @@ type world struct {
 	faults   sync.WaitGroup // that have not ended
 	result   chan sim.Result
 
-	mu       sync.Mutex     // guards what follows, and all machines, services and processes
-	services []*service     // also removed ones
-	migrated map[string]int // the newest version whose migration has completed, by the name of its service
-	// lastMigrated has the version of the last one instead.
-	lastMigrated map[string]int
-	job          job
-	oneOffs      map[string]*oneOff // by operator.EnvOneOff
-	failed       bool
-	step         int
-	tally        promise.Tally
-	measured     promise.Tally // see schedule.Measure
+	mu       sync.Mutex           // guards what follows, and all machines, services and processes
+	services []*service           // also removed ones
+	versions map[string]*versions // by the names of services
+	job      job
+	oneOffs  map[string]*oneOff // by operator.EnvOneOff
+	failed   bool
+	step     int
+	tally    promise.Tally
+	measured promise.Tally // see schedule.Measure
 
 	disturbed    time.Time // by the last step, or the end of a fault
 	rolesChanged time.Time
@@ -64,10 +62,7 @@ func Play(s schedule.Schedule, cfg Config) sim.Result {
 	if s.Seed%4 == 3 { // only some, because each jump of the clock costs CPU time
 		latency = 10 * time.Millisecond
 	}
-	w := &world{
-		Config: cfg, begun: time.Now(), net: memnet.New(s.Seed, latency), paths: memnet.New(0, 0),
-		migrated: map[string]int{}, lastMigrated: map[string]int{}, result: make(chan sim.Result, 1),
-	}
+	w := &world{Config: cfg, begun: time.Now(), net: memnet.New(s.Seed, latency), paths: memnet.New(0, 0), versions: map[string]*versions{}, result: make(chan sim.Result, 1)}
 	w.oneOffs = map[string]*oneOff{}
 	w.job = job{w: w, places: map[string]place{}, runs: map[uint64]time.Time{}}
 	for i := range s.Managers + s.Workers {
