@@ -144,6 +144,9 @@ func (s *Stack) awaitedBy(d *deploys.Deploy, it *deploys.Item, undone depends.Gr
 		names = append(names, w.Name)
 	}
 	base := s.Numbered(d.Base)
+	if it.Before.Left { // what the unfinished deploy has changed is this one's to undo
+		base = cmp.Or(s.Numbered(d.Release), base)
+	}
 	for _, on := range undone[it.Name] {
 		svc, exists := s.live[on.Name] // the deploy may have removed it
 		untouched := exists && base != nil && equivalent(s.Spec(base, on.Name), &svc.Spec)
