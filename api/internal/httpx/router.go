@@ -204,7 +204,7 @@ const interrupted = "satld stops, or its node changes its role or address: the r
 // clients older than the oldest supported version.
 func (rt Router) writeError(w *response, r *http.Request, err error) {
 	if r.Context().Err() != nil {
-		if !w.started { // the client may still be there, and would take no answer for 200
+		if !w.started { // net/http would send 200, and the client may still be there
 			writeMessage(w, http.StatusServiceUnavailable, interrupted)
 		}
 		return
