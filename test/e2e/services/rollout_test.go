@@ -132,6 +132,7 @@ func TestUpdateLetsAnswersComplete(t *testing.T) {
 		return open == 20
 	})
 	d.Docker("service", "update", "-q", "--env-add", "VERSION=2", "long")
+	d.AwaitUpdate(time.Minute, "long", "completed") // the CLI has a monitoring period of its own, which can end first
 	for _, x := range d.Running("long") {
 		if old[x.Status.ContainerStatus.ContainerID[:12]] {
 			t.Errorf("task %s was not updated", x.ID)
@@ -260,7 +261,5 @@ func TestPausedUpdateSaysWhy(t *testing.T) {
 	}
 	// The next update ends the pause.
 	d.Docker("service", "update", "-q", "--health-cmd", "/app -probe http://127.0.0.1/health", "--health-retries", "3", "paused")
-	if state, message := d.UpdateStatus("paused"); state != "completed" {
-		t.Errorf("the next update is %s, want completed: %s", state, message)
-	}
+	d.AwaitUpdate(time.Minute, "paused", "completed")
 }
