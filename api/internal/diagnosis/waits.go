@@ -16,7 +16,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/condition"
 	"satld/internal/model/jobrun"
-	"satld/internal/model/stacks"
+	"satld/internal/model/stopmark"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/orchestrator"
@@ -196,7 +196,7 @@ func (in Input) lacksTasks(slots []slot, completed uint64) bool {
 	case *api.ServiceSpec_ReplicatedJob:
 		return uint64(len(slots)) == completed && completed < mode.ReplicatedJob.TotalCompletions
 	case *api.ServiceSpec_Global:
-		if stacks.Stopped(&in.Service.Spec) {
+		if stopmark.Stopped(&in.Service.Spec) {
 			return false
 		}
 	}

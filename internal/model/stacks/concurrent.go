@@ -9,6 +9,7 @@ import (
 	"satld/internal/model/depends"
 	"satld/internal/model/deploys"
 	"satld/internal/model/revision"
+	"satld/internal/model/stopmark"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
 )
@@ -101,7 +102,7 @@ func (s *Stack) replacesServer(it *deploys.Item) bool {
 
 // stops reports whether an item, which may be nil, is meant to end the run of a service.
 func stops(it *deploys.Item, svc service) bool {
-	return it != nil && (it.Remove || Stopped(it.Spec.ServiceSpec) || it.Spec.Task.ForceUpdate > svc.Spec.Task.ForceUpdate)
+	return it != nil && (it.Remove || stopmark.Stopped(it.Spec.ServiceSpec) || it.Spec.Task.ForceUpdate > svc.Spec.Task.ForceUpdate)
 }
 
 // Ended returns the runs that a deploy no longer needs to spare.
@@ -125,7 +126,7 @@ func (s *Stack) Overtaken(d *deploys.Deploy) string {
 	for _, it := range d.Items {
 		now := s.Mark(it.Name)
 		switch {
-		case now.Stopped && !it.Known.Stopped && !it.Remove && !Stopped(it.Spec.ServiceSpec):
+		case now.Stopped && !it.Known.Stopped && !it.Remove && !stopmark.Stopped(it.Spec.ServiceSpec):
 			return "service " + it.Name + " was stopped"
 		case s.has(it): // perhaps by a deploy of the same file
 		case now.ID == "" && it.Known.ID != "":

@@ -81,15 +81,7 @@ func (s *Stack) Mark(name string) deploys.Mark {
 	if !exists {
 		return deploys.Mark{}
 	}
-	return deploys.Mark{ID: svc.ID, Revision: svc.history.Current().Number, Stopped: Stopped(&svc.Spec)}
-}
-
-// Stopped reports whether a spec is scaled to 0, or has the mark of `satl compose stop`.
-func Stopped(spec *api.ServiceSpec) bool {
-	if r := spec.GetReplicated(); r != nil {
-		return r.Replicas == 0
-	}
-	return stopmark.In(spec.Annotations.Labels, cmp.Or(spec.Task.Placement, &api.Placement{}).Constraints)
+	return deploys.Mark{ID: svc.ID, Revision: svc.history.Current().Number, Stopped: stopmark.Stopped(&svc.Spec)}
 }
 
 // before returns what undoing an item returns to: the last revision that worked.

@@ -5,8 +5,11 @@
 package stopmark
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+
+	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/crontab"
 )
@@ -51,4 +54,12 @@ func StartCron(labels map[string]string) map[string]string {
 // In reports whether the labels or constraints of a service have a mark.
 func In(labels map[string]string, constraints []string) bool {
 	return labels[labelSaved] != "" || slices.Contains(constraints, noNode)
+}
+
+// Stopped reports whether a spec is scaled to 0, or has a mark.
+func Stopped(spec *api.ServiceSpec) bool {
+	if r := spec.GetReplicated(); r != nil {
+		return r.Replicas == 0
+	}
+	return In(spec.Annotations.Labels, cmp.Or(spec.Task.Placement, &api.Placement{}).Constraints)
 }
