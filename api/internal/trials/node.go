@@ -70,8 +70,10 @@ func (h *Handler) ask(ctx context.Context, nodeID string, o order) (answers map[
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() { cancel(awaitSilence(ctx, n)) }()
+	begun := time.Now()
 	err = n.Ask(ctx, http.MethodPost, nodePath, nil, o, &answers)
-	if errdefs.IsUnavailable(err) && isBack(ctx, n) {
+	interrupted := errdefs.IsUnavailable(err) && time.Since(begun) < pingTimeout // later, it may be the end of a silence
+	if interrupted && isBack(ctx, n) {
 		err = n.Ask(ctx, http.MethodPost, nodePath, nil, o, &answers)
 	}
 	switch {
