@@ -5,6 +5,9 @@ package world
 import (
 	"time"
 
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/store/storepeek"
 	"satld/test/internal/operator"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"
@@ -15,10 +18,9 @@ const migrationTime = 8 * time.Second
 
 // versions is what the services of one name have deployed and migrated. The job of a migration outlives its service.
 type versions struct {
-	deployed     int // the newest one that a step has named
-	removed      int // deployed, when the present service was created
-	migrated     int // the newest one whose migration has completed, and counts for the present service
-	lastMigrated int // that of the last migration that has completed
+	deployed int // the newest one that a step has named
+	removed  int // deployed, when the present service was created
+	migrated int // the newest one whose migration has completed, and counts for the present service
 }
 
 func (w *world) versionsOf(name string) *versions {
@@ -28,19 +30,39 @@ func (w *world) versionsOf(name string) *versions {
 	return w.versions[name]
 }
 
-// noteVersion records the version of a step. A new service begins with the first one again, and needs no migration
-// only if that has just run.
+// noteVersion records the version of a step. A new service begins with the first one again, and needs a migration
+// unless its job has that version already.
 func (w *world) noteVersion(step schedule.Step) {
 	v, version := w.versionsOf(step.Service), schedule.Default.With(step.Settings...)[schedule.Version]
 	if step.Op == schedule.Create {
 		if w.readSpecs(); w.serviceNamed(step.Service) == nil {
-			v.removed, v.migrated = v.deployed, 0
-			if v.lastMigrated == version {
-				v.migrated = version
+			v.removed = v.deployed
+			if w.migrationDiffers(step.Service, version) {
+				v.migrated = 0
 			}
 		}
 	}
 	v.deployed = max(v.deployed, version)
+}
+
+// migrationDiffers reports whether the leader has a job with another version for the migration of a service.
+func (w *world) migrationDiffers(name string, version int) (differs bool) {
+	leader := w.leader()
+	if leader == nil {
+		return false
+	}
+	leader.daemon.node.Store().View(func(tx store.ReadTx) {
+		job := storepeek.ServiceNamed(tx, operator.MigrationName(name))
+		if job == nil {
+			return
+		}
+		settings, err := operator.JobSettings(job.Spec.Task.GetContainer().Env)
+		if err != nil {
+			w.broken(sim.Migrated, "the migration of %s: %v", name, err)
+		}
+		differs = settings[schedule.Version] != version
+	})
+	return differs
 }
 
 // migrate runs the process of a migration.
@@ -52,8 +74,7 @@ func (p *process) migrate() {
 				p.end(1, "fails")
 			} else if p.running() {
 				v := w.versionsOf(p.migrates)
-				v.lastMigrated = p.revision[schedule.Version]
-				v.migrated = max(v.migrated, v.lastMigrated)
+				v.migrated = max(v.migrated, p.revision[schedule.Version])
 				p.end(0, "completes")
 			}
 		})
