@@ -84,8 +84,13 @@ func (b *backends) inferChoice(r Record) condition.Choice {
 	case table.Ejected(r.ID):
 		c.Reason = condition.ReasonEjected
 	}
-	c.Replaced = !c.Serves() && b.table.Served(r.ServiceID) && b.table.Availability(r.ServiceName, r.ID).Serves()
+	c.Replaced = !c.Serves() && b.table.Served(r.ServiceID) && b.othersServe(r)
 	return c
+}
+
+// othersServe reports whether another task of a task's service is known to serve.
+func (b *backends) othersServe(r Record) bool {
+	return b.table.Availability(r.ServiceName, r.ID).Serves()
 }
 
 // notServing returns why a container gets no traffic, or "" if it does. For a starting

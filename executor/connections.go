@@ -48,7 +48,7 @@ func (r *run) moveClients(ctx context.Context) {
 		switch withdrawn, replaced := r.standing(); {
 		case !replaced:
 			done, pruned, needed = false, false, time.Now()
-			if withdrawn && !r.othersServe(r.c.record()) {
+			if withdrawn && !r.backends.othersServe(r.c.record()) {
 				alone = time.Now()
 			}
 		case queued && time.Since(needed) < condition.Patience:
@@ -64,11 +64,6 @@ func (r *run) moveClients(ctx context.Context) {
 			_, done = r.standing()
 		}
 	}
-}
-
-// othersServe reports whether another task of a task's service is known to serve.
-func (s *supervisor) othersServe(rec Record) bool {
-	return s.backends.table.Availability(rec.ServiceName, rec.ID).Serves()
 }
 
 // mayHaveQueue reports whether the task is busy, or may be because the other tasks are. before is the last

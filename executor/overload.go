@@ -84,7 +84,7 @@ func (w *loadWatch) around(id string, s healthcheck.Settings, made probe.Probe) 
 }
 
 func (w *loadWatch) willFailOpen(rec Record) bool {
-	return rec.FailOpen && !w.othersServe(rec)
+	return rec.FailOpen && !w.backends.othersServe(rec)
 }
 
 // addCheck takes the result of a check for ejection that has repeated a probe.

@@ -48,7 +48,7 @@ func (r *run) mayLackQuorum(rec Record) bool {
 	if t == nil || !rec.Preset || !rec.Phase.Passed() {
 		return false
 	}
-	return traits.OfTask(t).Members && !r.othersServe(rec)
+	return traits.OfTask(t).Members && !r.backends.othersServe(rec)
 }
 
 // answer is the leader's answer to a request for a replacement.

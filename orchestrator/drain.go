@@ -220,6 +220,14 @@ func (s *snapshot) standInFailed(t *api.Task) bool {
 	return s.nodeLost(t)
 }
 
+// usableStandIn returns the stand-in that can take over from a task, or nil.
+func (s *snapshot) usableStandIn(sl *slot, old *api.Task) *api.Task {
+	if t := sl.standInFor(old); t != nil && !s.standInFailed(t) {
+		return t
+	}
+	return nil
+}
+
 // promote returns a copy of a stand-in that is an ordinary task of its slot.
 func promote(t *api.Task) *api.Task {
 	return taskstate.With(t, func(state *taskstate.State) {

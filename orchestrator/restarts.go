@@ -298,8 +298,8 @@ func (r restartPlanner) used(t *api.Task) restart.Tally {
 // addSuccessor adds to a change the task that follows old in its slot: its stand-in, or else
 // a new one, and returns it. Unless it runs already, it starts when due.
 func (r restartPlanner) addSuccessor(change *Change, sl *slot, old *api.Task, used restart.Tally, due time.Time) *api.Task {
-	t := sl.standInFor(old)
-	if t != nil && !r.standInFailed(t) {
+	t := r.usableStandIn(sl, old)
+	if t != nil {
 		t = promote(t)
 		if t.Status.State < api.TaskStateAssigned {
 			t = r.holdSuccessor(t, old)
@@ -353,7 +353,7 @@ func (r restartPlanner) mayHaveSuccessor(sl *slot, t *api.Task) bool {
 	if isGlobal(r.Service) && !r.accepts(r.Nodes[sl.key.node]) {
 		return false
 	}
-	if standIn := sl.standInFor(t); standIn != nil && !r.standInFailed(standIn) && r.shutsDown(t) {
+	if r.usableStandIn(sl, t) != nil && r.shutsDown(t) {
 		return true // it may be all that is left of the service
 	}
 	// A rollback replaces an outdated task anyway, when it reaches the slot.

@@ -90,19 +90,22 @@ func isBack(ctx context.Context, n nodeapi.Node) bool {
 	if !loop.Sleep(ctx, returnTime) {
 		return false
 	}
-	ping, cancel := context.WithTimeout(ctx, returnTime)
+	served, _ := ping(ctx, n, returnTime)
+	return served
+}
+
+// ping sends an empty order. A node that refuses it has neither served nor stayed silent.
+func ping(ctx context.Context, n nodeapi.Node, timeout time.Duration) (served, silent bool) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return n.Ask(ping, http.MethodPost, nodePath, nil, order{}, nil) == nil
+	err := n.Ask(ctx, http.MethodPost, nodePath, nil, order{}, nil)
+	return err == nil, err != nil && ctx.Err() != nil
 }
 
 // awaitSilence returns an error once a node does not answer, and nil if ctx ends first.
 func awaitSilence(ctx context.Context, n nodeapi.Node) error {
 	for loop.Sleep(ctx, pingPause) {
-		ping, cancel := context.WithTimeout(ctx, pingTimeout)
-		err := n.Ask(ping, http.MethodPost, nodePath, nil, order{}, nil)
-		silent := err != nil && ping.Err() != nil
-		cancel()
-		if silent {
+		if _, silent := ping(ctx, n, pingTimeout); silent {
 			return fmt.Errorf("node %s does not answer", n.Host())
 		}
 	}
