@@ -251,12 +251,13 @@ func keysOf(candidates []*candidate) map[slotKey]bool {
 }
 
 // planOrphans removes the tasks of a deleted service. Those whose node is gone or
-// down are deleted at once, because nothing would report their end.
+// down are deleted at once, because nothing would report their end. One that may have created a
+// volume there stays: nothing else keeps a renamed service from creating a second one.
 func planOrphans(v View) (out []Change) {
 	for _, t := range v.Tasks {
 		n := v.Nodes[t.NodeID]
 		switch {
-		case t.NodeID != "" && (n == nil || isDown(n)):
+		case t.NodeID != "" && n == nil, isDown(n) && !mayCreateVolume(t):
 			out = append(out, Change{Reason: "service and node were removed", Delete: []*api.Task{t}})
 		case t.DesiredState < api.TaskStateRemove:
 			t = t.Copy()

@@ -90,5 +90,11 @@ func awaitsFirstNode(t *api.Task) bool {
 	return t.Status.State == api.TaskStatePending && unbound && traits.OfTask(t).Pinned()
 }
 
+// mayCreateVolume reports whether a task is starting on a node that had none of its volumes.
+func mayCreateVolume(t *api.Task) bool {
+	starting := occupies(t) && t.Status.State < api.TaskStateRunning
+	return starting && len(traits.OfTask(t).Volumes()) > 0 && taskstate.Of(t).Volume.NodeID == ""
+}
+
 // afterOthers is the time at which a task starts that waits without a limit.
 var afterOthers = time.Date(9000, 1, 1, 0, 0, 0, 0, time.UTC)

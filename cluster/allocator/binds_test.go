@@ -109,7 +109,7 @@ func (s *bindSite) expect(t *testing.T, task *api.Task, want string) {
 		got = task.Status.Err
 	case task.Status.State == api.TaskStateNew:
 		got = "later"
-	case swarmspec.HasData(task):
+	case swarmspec.HasData(task) && volumeNode(task) != "":
 		got = "stays on " + volumeNode(task)
 	case volumeNode(task) != "":
 		got = "runs on " + volumeNode(task)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/stopmark"
 	"satld/internal/model/traits"
 	"satld/internal/store/records"
 	"satld/orchestrator"
@@ -22,13 +23,19 @@ func (p *volumePlacer) handover(t *api.Task, at placement) placement {
 	}
 	for _, o := range p.writers {
 		n := p.nodes[o.NodeID]
-		if o.ServiceID == t.ServiceID || n == nil || n.Status.State == api.NodeStatus_DOWN {
+		if o.ServiceID == t.ServiceID || n == nil {
 			continue
 		}
 		elsewhere := at.nodeID != "" && at.nodeID != o.NodeID
 		for _, data := range p.describe(t).TakesFrom(p.describe(o), traits.Description{}) {
 			otherCopy := elsewhere && data.Place == traits.OnNode
 			if otherCopy || p.stillWants(o.ServiceID, data) || p.hasWritten(t.ServiceID, data) {
+				continue
+			}
+			if n.Status.State == api.NodeStatus_DOWN {
+				if first := p.unreportedBy(o, t); at.nodeID == "" && first.wait != "" {
+					return first // t would create a second, empty volume
+				}
 				continue
 			}
 			wait := fmt.Sprintf("%s is still used on node %s by task %s, which has to end first. If it waits too, stop its service", data, p.host(o.NodeID), orchestrator.Name(o))
@@ -52,11 +59,10 @@ func (p *volumePlacer) describe(t *api.Task) traits.Description {
 // stillWants reports whether a service goes on writing to data, which is then shared by design.
 func (p *volumePlacer) stillWants(serviceID string, data traits.Data) bool {
 	s := p.dirs.services[serviceID]
-	if s == nil {
+	if s == nil || stopmark.Stopped(&s.Spec) {
 		return false
 	}
-	stopped := s.Spec.GetReplicated() != nil && s.Spec.GetReplicated().Replicas == 0
-	return !stopped && traits.OfService(&s.Spec).Writes(data)
+	return traits.OfService(&s.Spec).Writes(data)
 }
 
 // hasWritten reports whether the last task of a service has already had data open.

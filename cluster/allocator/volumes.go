@@ -152,7 +152,7 @@ func (p *volumePlacer) placeByVolumes(t *api.Task) placement {
 	}
 	nodeID := p.choose(t, candidates)
 	if nodeID == "" {
-		return p.unreported(t, names)
+		return p.unreported(t)
 	}
 	out := placement{volume: found, nodeID: nodeID, wait: p.unusable(t, found, nodeID)}
 	for _, name := range names {
@@ -163,17 +163,25 @@ func (p *volumePlacer) placeByVolumes(t *api.Task) placement {
 
 // unreported places a task with a predecessor that has not ended, and whose node may have created one of its volumes
 // without saying so yet. A second volume would take writes that the first one lacks.
-func (p *volumePlacer) unreported(t *api.Task, names []string) placement {
+func (p *volumePlacer) unreported(t *api.Task) placement {
 	for _, o := range p.tasks[slotOf(t)] {
-		n := p.nodes[o.NodeID]
-		if n == nil || o.Status.State < api.TaskStateAssigned || o.Status.State > api.TaskStateRunning {
-			continue
+		if at := p.unreportedBy(o, t); at.nodeID != "" {
+			return at
 		}
-		for _, name := range volumestate.NamesOf(o, n) {
-			reported := slices.ContainsFunc(p.volumes.Locations[name], func(l volumestate.Location) bool { return l.NodeID == n.ID })
-			if !reported && slices.Contains(names, name) {
-				return placement{name, n.ID, p.unusable(t, name, n.ID)}
-			}
+	}
+	return placement{}
+}
+
+// unreportedBy is like unreported, for one predecessor.
+func (p *volumePlacer) unreportedBy(o, t *api.Task) placement {
+	n := p.nodes[o.NodeID]
+	if n == nil || o.Status.State < api.TaskStateAssigned || o.Status.State > api.TaskStateRunning {
+		return placement{}
+	}
+	for _, name := range volumestate.NamesOf(o, n) {
+		reported := slices.ContainsFunc(p.volumes.Locations[name], func(l volumestate.Location) bool { return l.NodeID == n.ID })
+		if !reported && slices.Contains(volumestate.NamesOf(t, nil), name) {
+			return placement{name, n.ID, p.unusable(t, name, n.ID)}
 		}
 	}
 	return placement{}
