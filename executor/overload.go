@@ -107,14 +107,23 @@ func (w *loadWatch) add(p *gaugedProbe, r probe.Result) {
 	mayOverlap := p.settings.Kind.Connects() || rec.Preset || rec.FailOpen
 	if load.SymptomOf(r) == load.TimedOut && mayOverlap {
 		p.gauge.AddTimeout(r)
-		w.probeLate(&p.late, p.probe, max(condition.Patience, p.gauge.Timeout), func(r probe.Result) {
-			p.gauge.AddLate(r)
-			w.publish(p, r)
-		})
+		w.awaitAnswer(p, rec.Preset)
 	} else {
 		p.gauge.Add(r)
 	}
 	w.publish(p, r)
+}
+
+// awaitAnswer starts the late probe. With retry, another one follows an error at once: only a late probe can show
+// a recovery during a spike, and it needs long enough in the queue. w.mu must be held.
+func (w *loadWatch) awaitAnswer(p *gaugedProbe, retry bool) {
+	w.probeLate(&p.late, p.probe, max(condition.Patience, p.gauge.Timeout), func(r probe.Result) {
+		p.gauge.AddLate(r)
+		w.publish(p, r)
+		if retry && !r.Passed() && !load.SymptomOf(r).Silent() {
+			w.awaitAnswer(p, false)
+		}
+	})
 }
 
 // probeLate starts an attempt in a slot, unless one runs there, and passes its result to add. w.mu must be held, and is for add.

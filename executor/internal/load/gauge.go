@@ -72,13 +72,14 @@ func (g *Gauge) AddTimeout(r probe.Result) {
 // AddLate takes the result of a late probe. A late error leaves a task that was busy in doubt: it may
 // have recovered since, and only the next late probe can show that.
 func (g *Gauge) AddLate(r probe.Result) {
-	if g.wasBusy && SymptomOf(r) == Broken && r.End.Sub(r.Start) >= g.Timeout {
+	waited := r.End.Sub(r.Start) >= g.Timeout // or else it says nothing about later timeouts
+	if g.wasBusy && SymptomOf(r) == Broken && waited {
 		g.addFailure(GaveUp, r)
 		g.last = GaveUp
 	} else {
 		g.Add(r)
 	}
-	g.wasLate, g.timeouts = true, 0
+	g.wasLate, g.timeouts = waited || SymptomOf(r).Silent(), 0
 }
 
 // passLasts returns how long the last pass is evidence of success. A probe gets into a full queue only by chance.

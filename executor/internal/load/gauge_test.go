@@ -99,6 +99,19 @@ func TestLoadExcusesNoAnswerOfReadiness(t *testing.T) {
 	}
 }
 
+func TestPromptErrorExplainsNoLaterTimeout(t *testing.T) {
+	g := Gauge{Readiness: true}
+	now := play(&g, "200 slow timed_out late-503")
+	g.AddLate(probe.Result{Start: now, End: now, Outcome: "503", ExitCode: 1})
+	if got := Of(&g); got != condition.Calm {
+		t.Errorf("after the error: load %d", got)
+	}
+	g.AddTimeout(probe.Result{Start: now, End: now.Add(g.Timeout), Outcome: "timed_out", ExitCode: 1})
+	if got := Of(&g); got != condition.Stalled {
+		t.Errorf("after the timeout: load %d", got)
+	}
+}
+
 func TestSlowProbeMayVary(t *testing.T) {
 	for took, busy := range map[time.Duration]bool{6 * time.Second: false, 9 * time.Second: true} {
 		g := Gauge{Timeout: 12 * time.Second}

@@ -206,13 +206,14 @@ func (t Candidate) reasonBeside(best Candidate, covered, pools int) Reason {
 	return t.Reach.reason()
 }
 
-// preferBusy leaves out the unhealthy tasks that only turn probes away, if another one passes late.
+// preferBusy leaves out the unhealthy tasks that answer their probes with errors, if another one passes late.
 func preferBusy(choices []Choice) {
 	if !slices.ContainsFunc(choices, func(c Choice) bool { return c.FailsOpen() && c.Load == Busy && c.Reach.distance() == near }) {
 		return
 	}
 	for i, c := range choices {
-		if c.FailsOpen() && c.Load == Shedding {
+		answersErrors := c.Load == Shedding || c.Load == Calm
+		if c.FailsOpen() && answersErrors {
 			choices[i].Reason = ReasonUnhealthy
 		}
 	}

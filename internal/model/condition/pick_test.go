@@ -107,6 +107,8 @@ func TestPick(t *testing.T) {
 		{"one answers 503, and one is in doubt", "failing shedding, failing stalled", []Reason{ReasonEjected, in}},
 		{"both answer 503", "failing shedding, failing shedding", []Reason{in, in}},
 		{"one has recovered during a spike", "unhealthy shedding, unhealthy busy, unhealthy stalled", []Reason{ReasonUnhealthy, in, in}},
+		{"the same with fail-open", "unhealthy open, unhealthy open busy", []Reason{ReasonUnhealthy, in}},
+		{"unless its node is silent", "unhealthy open, unhealthy open busy silent", []Reason{in, ReasonNodeSilent}},
 		{"a timeout is no sign of recovery", "unhealthy shedding, unhealthy stalled", []Reason{in, in}},
 		{"the calm one is lost", "unhealthy shedding, lost", []Reason{in, ReasonNodeSilent}},
 		{"overload ends a penalty", "penalty, busy, busy", []Reason{in, in, in}},
