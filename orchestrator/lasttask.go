@@ -8,9 +8,11 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/condition"
 	"satld/internal/model/liveness"
 	"satld/internal/model/stopmark"
 	"satld/internal/model/traits"
+	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
 
@@ -31,7 +33,7 @@ func (s *snapshot) standing(t *api.Task) standing {
 	if s.heldBack(t) {
 		return idle
 	}
-	if s.mayServeUnseen(t) {
+	if s.mayServeUnseen(t) || s.mayServeAgain(t) {
 		return silent
 	}
 	if !serving(t) {
@@ -56,6 +58,17 @@ func (s *snapshot) mayServeUnseen(t *api.Task) bool {
 	return s.unreported(t) || liveness.Absent(t) || !s.reaches(t)
 }
 
+// mayServeAgain reports whether an unhealthy task may have recovered since its node last reported.
+func (s *snapshot) mayServeAgain(t *api.Task) bool {
+	return withdrawn(t) && s.awaitsReport(t) && condition.Of(t).Traffic() == condition.Fallback
+}
+
+// awaitsReport reports whether the status of a task may be out of date, and its node is about to report.
+func (s *snapshot) awaitsReport(t *api.Task) bool {
+	node := s.Nodes[t.NodeID]
+	return occupies(t) && node != nil && !isDown(node) && s.unreported(t)
+}
+
 // heldBack reports whether an operator has withdrawn a task or its node.
 func (s *snapshot) heldBack(t *api.Task) bool {
 	n := s.Nodes[t.NodeID]
@@ -66,8 +79,12 @@ func (s *snapshot) heldBack(t *api.Task) bool {
 // a new leader, or has only just registered.
 func (s *snapshot) unreported(t *api.Task) bool {
 	n := s.Nodes[t.NodeID]
+	if n.Status.State != api.NodeStatus_READY {
+		return true
+	}
 	changed := swarmspec.Time(n.Meta.UpdatedAt)
-	return n.Status.State != api.NodeStatus_READY || swarmspec.Time(t.Meta.UpdatedAt).Before(changed) && s.now.Sub(changed).Abs() < reportTime
+	known := loop.Later(createdAt(t), swarmspec.Time(t.Status.AppliedAt)) // the leader's own writes are no report
+	return known.Before(changed) && s.now.Sub(changed).Abs() < reportTime
 }
 
 // needsNoProof reports whether a new task is as good as an old one, because the rollout is about to stop

@@ -9,6 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/condition"
 	"satld/swarmspec"
 )
 
@@ -63,6 +64,31 @@ func TestScalingKeepsATaskThatMayHaveStartedUnseen(t *testing.T) {
 	nodes["n1"].Status.State = api.NodeStatus_DOWN
 	if s := newSnapshot(View{Service: serviceOf(1), Tasks: []*api.Task{unseen, starting}, Nodes: nodes}, epoch); !s.surplus[slotKey{number: 2}] {
 		t.Errorf("surplus slots: %v", s.surplus)
+	}
+}
+
+// To a new leader, a verdict is as old as the last one's loss.
+func TestScalingAwaitsTheReportOfAnUnhealthyTask(t *testing.T) {
+	for i := range 8 { // the IDs decide which task is surplus otherwise
+		recovered := i > 0
+		withTwo(t, nil, func(s *sim, unreported, broken *api.Task) {
+			s.reportCondition(unreported, condition.Condition{Health: condition.Failing})
+			s.reportCondition(broken, condition.Condition{Health: condition.Failing})
+			for _, x := range []*api.Task{unreported, broken} {
+				s.node(x.NodeID, func(n *api.Node) { n.Status.State = api.NodeStatus_UNKNOWN })
+			}
+			s.change(scale(1))
+			time.Sleep(5 * time.Second)
+			s.up(unreported.NodeID)
+			s.up(broken.NodeID)
+			if recovered {
+				s.reportCondition(unreported, condition.Condition{})
+			}
+			time.Sleep(3 * reportTime)
+			if left := slices.DeleteFunc(s.tasks(), toldToStop); len(left) != 1 || recovered && left[0].ID != unreported.ID {
+				t.Errorf("recovered: %t; %v are left:\n%s", recovered, ids(left), s.dump())
+			}
+		})
 	}
 }
 

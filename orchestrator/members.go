@@ -47,7 +47,7 @@ func (s *snapshot) findQuorum() quorum {
 			q.serving[t.Slot] = t
 			continue
 		}
-		q.missing, q.stale = append(q.missing, sl), q.stale || t != nil || slices.ContainsFunc(sl.live(), s.mayHaveRecovered)
+		q.missing, q.stale = append(q.missing, sl), q.stale || t != nil
 	}
 	q.needed = int(s.replicas()/2 + 1) //nolint:gosec // the API limits the replicas
 	return q
@@ -68,11 +68,12 @@ func (s *snapshot) bindsToQuorum(t *api.Task) bool {
 	if s.quorum().needed == 0 || !isLive(t) {
 		return false
 	}
-	if !serving(t) && !s.mayOnlyBeBusy(t) && !s.mayHaveRecovered(t) {
-		return false
-	}
 	sl, node := s.slotOf(t), s.Nodes[t.NodeID]
 	if node == nil || isDown(node) {
+		return false
+	}
+	statusIsStale := s.awaitsReport(t) || t.DesiredState == api.TaskStateRunning && s.mayServeUnseen(t)
+	if !serving(t) && !s.mayOnlyBeBusy(t) && !statusIsStale {
 		return false
 	}
 	if slices.ContainsFunc(sl.live(), func(o *api.Task) bool { return o != t && s.standing(o) > silent }) {
@@ -92,12 +93,6 @@ func (s *snapshot) mayOnlyBeBusy(t *api.Task) bool {
 	c := condition.Of(t)
 	inDoubt := c.Stalled && s.now.Sub(since(t)) < condition.Patience
 	return withdrawn(t) && (inDoubt || c.Overload != condition.NoOverload)
-}
-
-// mayHaveRecovered reports whether a member may serve without the leader's knowledge, and its node is about to report.
-func (s *snapshot) mayHaveRecovered(t *api.Task) bool {
-	node := s.Nodes[t.NodeID]
-	return occupies(t) && node != nil && !isDown(node) && s.unreported(t)
 }
 
 // holdsQuorum reports whether keepQuorum would drop a change that only stops t.

@@ -70,7 +70,8 @@ func Plan(v View, now time.Time) (changes []Change, next time.Time) {
 		}
 		next = earliest(next, at)
 	}
-	if s.quorum().stale {
+	inDoubt := func(t *api.Task) bool { return s.awaitsReport(t) && !serving(t) }
+	if s.quorum().stale || slices.ContainsFunc(s.Tasks, inDoubt) {
 		next = earliest(next, now.Add(reportTime))
 	}
 	return nil, next

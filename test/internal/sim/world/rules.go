@@ -199,6 +199,9 @@ func (s *service) checkPool(m *machine) {
 
 // stale reports whether the machine may route to a process only because an earlier one had its address.
 func (m *machine) stale(p *process) bool {
+	if p.m == m && p.passed() {
+		return false // a node needs no leader to know its own tasks
+	}
 	restarted := slices.ContainsFunc(p.service.processes, func(o *process) bool {
 		known := !o.knownTo[m].IsZero() || o.served() // the directory also has tasks that a node avoids
 		return o != p && o.taskID == p.taskID && known
