@@ -98,6 +98,10 @@ func historyOf(sl *slot, s *api.Service, now time.Time) (history []*api.Task) {
 	}
 	if !managed(s) { // the last result says whether the job is failing
 		needed = append(needed, firstOf(sl.tasks, func(t *api.Task) bool { return ended(t) && !jobrun.Waits(t) }))
+		success := firstOf(sl.tasks, func(t *api.Task) bool { return t.Status.State == api.TaskStateCompleted })
+		if success != nil && !sameImage(&success.Spec, &s.Spec.Task) {
+			needed = append(needed, success) // see migratedEarlier
+		}
 	}
 	return slices.DeleteFunc(history, func(t *api.Task) bool { return slices.Contains(needed, t) })
 }

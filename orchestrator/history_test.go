@@ -103,15 +103,18 @@ func TestHistoryOfACrashLoop(t *testing.T) {
 
 func TestHistoryOfAJob(t *testing.T) {
 	const current = 4
+	withImage := func(name string) *api.TaskSpec_Container {
+		return &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: name}}
+	}
 	v := View{Cluster: &api.Cluster{}, Service: &api.Service{
 		JobStatus: &api.JobStatus{JobIteration: api.Version{Index: current}},
 		Spec: api.ServiceSpec{
 			Mode: &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{TotalCompletions: 1}},
-			Task: api.TaskSpec{Restart: &api.RestartPolicy{MaxAttempts: 9}},
+			Task: api.TaskSpec{Restart: &api.RestartPolicy{MaxAttempts: 9}, Runtime: withImage("v1")},
 		},
 	}}
 	add := func(id string, run uint64, state, desired api.TaskState) {
-		v.Tasks = append(v.Tasks, &api.Task{ID: id, NodeID: "n", Status: api.TaskStatus{State: state}, DesiredState: desired,
+		v.Tasks = append(v.Tasks, &api.Task{ID: id, NodeID: "n", Status: api.TaskStatus{State: state}, DesiredState: desired, Spec: v.Service.Spec.Task,
 			JobIteration: &api.Version{Index: run}, Meta: api.Meta{CreatedAt: timestamp(time.Unix(int64(len(v.Tasks)), 0))}})
 	}
 	for run := range uint64(current - 1) {
@@ -124,6 +127,10 @@ func TestHistoryOfAJob(t *testing.T) {
 		if got := deletedBy(planHistory(map[string]View{"job": v}, limits.History().Bytes, time.Now())); got != want {
 			t.Errorf("limit %d: it deletes %s, want %s", limit, got, want)
 		}
+	}
+	v.Cluster.Spec.Orchestration.TaskHistoryRetentionLimit, v.Service.Spec.Task.Runtime = 0, withImage("v2")
+	if got := deletedBy(planHistory(map[string]View{"job": v}, limits.History().Bytes, time.Now())); got != "[run2 run1]" {
+		t.Errorf("it deletes %s, but must keep the last success of the previous image", got)
 	}
 }
 

@@ -56,3 +56,17 @@ func (r jobRun) givenUpFor(s *api.Service) bool {
 	}
 	return sameImage(&r.givenUp[0].Spec, &s.Spec.Task)
 }
+
+// migratedEarlier reports whether a job has moved on to another image, after a run with that of a service had
+// completed. The failure of the later run must not keep a service that was rolled back from starting.
+func migratedEarlier(s, job *api.Service, tasks []*api.Task) bool {
+	mode := job.Spec.GetReplicatedJob()
+	oneTask := mode != nil && mode.TotalCompletions == 1 // the history may lack others of that run
+	if !oneTask || !managed(s) || sameImage(&job.Spec.Task, &s.Spec.Task) {
+		return false
+	}
+	return slices.ContainsFunc(tasks, func(t *api.Task) bool {
+		forThisService := sameImage(&t.Spec, &s.Spec.Task) && since(t).After(swarmspec.Time(s.Meta.CreatedAt))
+		return t.Status.State == api.TaskStateCompleted && forThisService
+	})
+}

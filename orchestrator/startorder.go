@@ -75,6 +75,7 @@ func awaits(service *api.Service, own []*api.Task, node func(id string) *api.Nod
 		case other.JobStatus != nil:
 			jobs[name] = runOf(other, tasks)
 			ready = jobs[name].complete && !jobs[name].givenUpFor(service)
+			ready = ready || jobs[name].failed() && migratedEarlier(service, other, tasks)
 		case !managed(service), depends.IsMigration(labels), endsByDesign(service, own):
 			ready = healthy(other, outlasting(other, lasting(tasks, node), node))
 		default:
