@@ -18,8 +18,8 @@ import (
 // reportTime is how long a node that has returned may take to report what has become of its tasks.
 const reportTime = 3 * time.Second
 
-// absencePlanner decides about absent tasks (see liveness.Absent). An order to stop cannot be taken
-// back, so such a task gets it only once a successor serves. If its node is back first, it stays instead.
+// absencePlanner decides about absent tasks (see liveness.Absent). An order to stop is final once its
+// node has it, so such a task gets it only when a successor serves. If its node is back first, it stays instead.
 type absencePlanner struct{ *snapshot }
 
 func (a absencePlanner) plan() (changes []Change, next time.Time) {
@@ -40,10 +40,10 @@ func (a absencePlanner) decide(sl *slot, t *api.Task) (changes []Change, next ti
 	giveUp := func() ([]Change, time.Time) {
 		return []Change{{Reason: forAbsence.String(), Update: []*api.Task{stop(t, a.now)}, Unchanged: live}}, time.Time{}
 	}
-	if a.cannotReturn(sl, t) {
+	if a.cannotReturn(sl, t) || recalled(t) && !a.isLastResort(t) {
 		return giveUp()
 	}
-	if isDown(node) {
+	if isDown(node) || recalled(t) {
 		return nil, time.Time{} // it may still serve
 	}
 	// Its node is back.

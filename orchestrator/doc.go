@@ -26,6 +26,7 @@
 //  1. clockPlanner moves timestamps of tasks that lie in the future back to now. It changes nothing else.
 //  2. absencePlanner stops a task of a Down node once a successor serves. If the node is back first, it
 //     clears Absent, removes the successors, and gives the task their Restart.Used and their Origin.SpecVersion.
+//     It also stops a task again whose order [Recall] has taken back.
 //  3. canaryPlanner stops outdated canaries, and changes the Rollout of the others: their traffic, and their promotion.
 //  4. relabelPlanner changes the service labels of running tasks in place, and gives them the ID of their replica.
 //     It also tells tasks whether the probe of their image has passed in the service.

@@ -179,10 +179,13 @@ func (s *snapshot) spared(t *api.Task) bool {
 	return !s.mayGoLast(t)
 }
 
-// mayGoLast reports whether the user has asked for a task's stop even if no other task serves then.
+// mayGoLast reports whether a task's stop was asked for, or allowed before, even if no other task serves then.
 func (s *snapshot) mayGoLast(t *api.Task) bool {
 	if s.stopped() || s.volumeLost(t) {
 		return true
+	}
+	if recalled(t) {
+		return !s.isLastResort(t)
 	}
 	if liveness.Absent(t) {
 		return traits.OfTask(t).Roams()

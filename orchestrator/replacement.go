@@ -90,11 +90,10 @@ func (r replacement) placingStep() (step, time.Time) {
 	if r.cause != forUpdate || r.old == nil || r.waitsInPlace(r.next) {
 		return stepPlace, time.Time{}
 	}
-	lacksRoom := pendingFor(r.next, taskstate.NoResources|taskstate.NodeLimitReached)
-	if lacksPort || lacksRoom && !r.overlaps() {
+	if lacksPort || lacksRoom(r.next) && !r.overlaps() {
 		return stepShareRoom, time.Time{}
 	}
-	if !lacksRoom || !r.presetChose(preset.UpdateOrder) {
+	if !lacksRoom(r.next) || !r.presetChose(preset.UpdateOrder) {
 		return stepPlace, time.Time{}
 	}
 	freesRoom := slices.ContainsFunc(r.slots, func(sl *slot) bool { return len(sl.stopping) > 0 })
@@ -151,6 +150,11 @@ func (r replacement) begin(t *api.Task) Change {
 // pendingFor reports whether the scheduler finds no node for a task, for one of some reasons among others.
 func pendingFor(t *api.Task, kinds taskstate.Refusals) bool {
 	return t.Status.State == api.TaskStatePending && taskstate.Of(t).Placement.Refusals.Has(kinds)
+}
+
+// lacksRoom reports whether other tasks have what a task needs to get a node.
+func lacksRoom(t *api.Task) bool {
+	return pendingFor(t, taskstate.PortInUse|taskstate.NoResources|taskstate.NodeLimitReached)
 }
 
 // waitsInPlace reports whether a task starts only after the others of its slot, because it needs their room.

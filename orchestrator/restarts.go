@@ -366,6 +366,8 @@ const misplacedReason = "assigned node no longer meets constraints"
 // nodeError returns why a task has given up its slot for a cause outside its program, or "".
 func nodeError(t *api.Task, state *taskstate.State) string {
 	switch {
+	case recalled(t):
+		return recalledReason
 	case liveness.Absent(t):
 		return "its node is down"
 	case toldToStop(t) && state.Stop.Misplaced:

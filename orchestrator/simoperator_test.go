@@ -84,7 +84,18 @@ func (s *sim) down(id string) {
 	s.node(id, func(n *api.Node) { n.Status.State = api.NodeStatus_DOWN })
 }
 func (s *sim) up(id string) {
-	s.node(id, func(n *api.Node) { n.Status.State = api.NodeStatus_READY })
+	s.update(func(tx store.Tx) error { // as the dispatcher does
+		n := store.GetNode(tx, id)
+		if isDown(n) {
+			for _, t := range Recall(tx, id, time.Now()) {
+				if err := store.UpdateTask(tx, t); err != nil {
+					return err
+				}
+			}
+		}
+		n.Status.State = api.NodeStatus_READY
+		return store.UpdateNode(tx, n)
+	})
 }
 func (s *sim) availability(id string, a api.NodeSpec_Availability) {
 	s.node(id, func(n *api.Node) { n.Spec.Availability = a })

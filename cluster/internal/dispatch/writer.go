@@ -20,6 +20,7 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/loop"
+	"satld/orchestrator"
 )
 
 const (
@@ -205,12 +206,32 @@ func (w *writer) write(tasks map[string]*api.TaskStatus, nodes map[string]pendin
 			}
 		}
 		for id, p := range nodes {
+			if err := recallOrders(b, id, p.status); err != nil {
+				return err
+			}
 			if err := b.Update(func(tx store.Tx) error { return writeNode(tx, id, p) }); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
+}
+
+// recallOrders keeps a node that returns from stopping the last tasks of a service. Its session begins after this write.
+func recallOrders(b *store.Batch, nodeID string, s api.NodeStatus) error {
+	var tasks []*api.Task
+	err := b.Update(func(tx store.Tx) error {
+		if n := storepeek.Node(tx, nodeID); n != nil && n.Status.State == api.NodeStatus_DOWN && s.State != api.NodeStatus_DOWN {
+			tasks = orchestrator.Recall(tx, nodeID, time.Now())
+		}
+		return nil
+	})
+	for _, t := range tasks {
+		if err == nil {
+			err = b.Update(func(tx store.Tx) error { return store.UpdateTask(tx, t) })
+		}
+	}
+	return err
 }
 
 // writeTask skips a status that the store has: agents of earlier releases repeat all of them in each new session.

@@ -105,7 +105,7 @@ func (r *Rollout) Fail(in rolloutstate.ID) { r.FailedIn, r.ProvenAt = in, time.T
 
 // Stop is what the leader has decided about the stop of a task.
 type Stop struct {
-	// OrderedAt is when the task was told to stop.
+	// OrderedAt is when the task was told to stop, or when that order was taken back.
 	OrderedAt time.Time
 	// GrantedAt is when its node was allowed to replace it, because it is unhealthy.
 	GrantedAt time.Time

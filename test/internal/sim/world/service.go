@@ -154,7 +154,7 @@ func (s *service) specsOf(p *process) []schedule.Service {
 }
 
 // release marks the processes whose stop the operator has asked for, even if no other serves. An order to
-// stop cannot be taken back, so they stay marked.
+// stop is final once its node has it, so they stay marked.
 func (s *service) release() {
 	for _, p := range s.processes {
 		if p.exit.At.IsZero() && !p.released {
@@ -177,7 +177,7 @@ func (s *service) mayStop(p *process) bool {
 	switch {
 	case s.removing, s.stopped, p.m.outside, s.leavesAlone(p), !spec.Has(schedule.Global) && !spec.Has(schedule.Replicas), p.slot == 1 && within(patience, s.moved):
 		return true
-	case p.lacksData():
+	case p.lacksData(), p.recalled && s.rulesOutRecall(p):
 		return true
 	case allAtOnce && !s.held && !s.paused && (p.outdated || p.revision != spec.Revision()):
 		return true

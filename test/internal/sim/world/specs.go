@@ -158,6 +158,9 @@ func (s *service) checkTarget(stored *api.Service) {
 
 // readOrders reads the tasks of the service, and judges the new orders to stop.
 func (s *service) readOrders(tx store.ReadTx) {
+	for _, p := range s.running() {
+		p.readRecall(tx)
+	}
 	live := slices.DeleteFunc(slices.Clone(s.processes), func(p *process) bool { return !p.ordered.IsZero() })
 	for _, p := range live {
 		p.read(tx)
