@@ -92,6 +92,9 @@ func differsFromService(t *api.Task, state *taskstate.State, service *api.Servic
 	if keepsPolicy(t, &service.Spec.Task) {
 		unbound.Spec.Restart = service.Spec.Task.Restart
 	}
+	if t.Status.State == api.TaskStateCompleted { // SwarmKit spares only running tasks a new registry token
+		unbound.Spec = withTokenOf(&service.Spec.Task, unbound.Spec)
+	}
 	if service.Spec.Annotations.Labels[LabelProxyProtocol] != t.ServiceAnnotations.Labels[LabelProxyProtocol] {
 		return true // a program that expects the header cannot do without, and the reverse
 	}
@@ -102,6 +105,17 @@ func differsFromService(t *api.Task, state *taskstate.State, service *api.Servic
 		return true // SwarmKit would copy and compare the whole spec to find that out
 	}
 	return swarm.IsTaskDirty(service, &unbound, node)
+}
+
+// withTokenOf returns a spec with the registry credentials of another.
+func withTokenOf(other *api.TaskSpec, spec api.TaskSpec) api.TaskSpec {
+	if spec.GetContainer() == nil || other.GetContainer() == nil {
+		return spec
+	}
+	c := *spec.GetContainer()
+	c.PullOptions = other.GetContainer().PullOptions
+	spec.Runtime = &api.TaskSpec_Container{Container: &c}
+	return spec
 }
 
 // differAtAGlance reports whether two specs differ in one of a few fields that are cheap to compare.
