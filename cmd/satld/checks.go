@@ -40,6 +40,7 @@ type checkup struct {
 	networks network.Report
 	nft      func() finding.Finding
 	served   []firewall.Port // see firewall.Needs
+	served6  []firewall.Port
 }
 
 // findings returns the results of all checks of the host, for the start, `docker info` and `satld doctor`.
@@ -53,7 +54,7 @@ func (d *daemon) findings() []finding.Finding {
 	ctx := context.Background()
 	u := checkup{runtime: d.host.runtime.Findings(), networks: d.host.networks.Check(ctx, d.cfg.networks(d.log))}
 	if r, ok := d.host.redirect.(*withForwarder); ok {
-		u.served = r.proxiedPorts()
+		u.served, u.served6 = r.proxiedPorts()
 		if filter, ok := r.Redirector.(*nft.Redirector); ok {
 			u.nft = filter.Finding
 		}
@@ -112,7 +113,8 @@ func (c Config) checkFilter(ctx context.Context, u checkup) []finding.Finding {
 		return []finding.Finding{own, firewall.Topic.Unchecked(errors.New("nft does not work"))}
 	}
 	return append([]finding.Finding{own}, firewall.Check(ctx, command.Run, firewall.Needs{
-		Bridges: u.networks.Bridges, Subnets: u.networks.Subnets, Served: u.served, Nodes: c.nodePorts(u.networks), Clustered: u.networks.Tunnels,
+		Bridges: u.networks.Bridges, Subnets: u.networks.Subnets, Served: u.served, Served6: u.served6,
+		Nodes: c.nodePorts(u.networks), Clustered: u.networks.Tunnels,
 	})...)
 }
 

@@ -62,16 +62,26 @@ func (r *withForwarder) Cut(ctx context.Context, flows []redirect.Flow) error {
 	return errors.Join(r.Redirector.Cut(ctx, flows), <-forwarded)
 }
 
-// proxiedPorts returns the IPv4 ports with the PROXY protocol that other hosts can connect to.
-func (r *withForwarder) proxiedPorts() (ports []firewall.Port) {
-	if pools := r.pools.Load(); pools != nil {
-		for _, p := range *pools {
-			if port := (firewall.Port{Proto: p.Proto, First: int(p.Published)}); p.Proxied() && !p.Key().IPv6() && !p.HostIP.IsLoopback() && !slices.Contains(ports, port) {
-				ports = append(ports, port)
-			}
+// mostChecked limits the IPv6 ports that are checked, and so named in a finding. A node can have thousands.
+const mostChecked = 20
+
+// proxiedPorts returns the ports on which the forwarder accepts connections of other hosts, by their family.
+func (r *withForwarder) proxiedPorts() (ipv4, ipv6 []firewall.Port) {
+	pools := r.pools.Load()
+	if pools == nil {
+		return nil, nil
+	}
+	for _, p := range *pools {
+		port := firewall.Port{Proto: p.Proto, First: int(p.Published)}
+		switch {
+		case !p.Proxied() || p.HostIP.IsLoopback():
+		case !p.Key().IPv6() && !slices.Contains(ipv4, port):
+			ipv4 = append(ipv4, port)
+		case p.Key().IPv6() && len(ipv6) < mostChecked && !slices.Contains(ipv6, port):
+			ipv6 = append(ipv6, port)
 		}
 	}
-	return ports
+	return ipv4, ipv6
 }
 
 // Watch implements traffic.Watcher. Only nftables reports changes.

@@ -50,7 +50,8 @@ type Needs struct {
 	Bridges []string // names; one that ends in * stands for all that begin like it
 	// Subnets has a subnet of the containers for each address family in use. Its first address is the gateway.
 	Subnets   []netip.Prefix
-	Served    []Port // published ports that the host serves itself
+	Served    []Port // published ports that the host serves itself over IPv4
+	Served6   []Port // and over IPv6
 	Nodes     []Port // ports for other nodes
 	Clustered bool   // there are other nodes
 }
@@ -78,6 +79,7 @@ func Check(ctx context.Context, run command.Runner, n Needs) []finding.Finding {
 type uplink struct {
 	name    string
 	private netip.Prefix // its private IPv4 network, if it has one
+	ipv6    bool         // it has an IPv6 address that other hosts can reach
 }
 
 // otherBridges are those of Docker, Podman, CNI and libvirt, whose rules accept only their own guests.
@@ -101,7 +103,7 @@ func uplinks(bridges []string) (out []uplink, err error) {
 		}
 		for _, a := range addrs {
 			if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsGlobalUnicast() {
-				l := uplink{name: i.Name}
+				l := uplink{name: i.Name, ipv6: p.Addr().Is6()}
 				if p.Addr().Is4() && p.Addr().IsPrivate() && !p.IsSingleIP() {
 					l.private = p.Masked()
 				}
@@ -163,20 +165,24 @@ func (n Needs) judgeContainers(t table, links []uplink) []finding.Finding {
 
 func (n Needs) judgePorts(t table, links []uplink) (out []finding.Finding) {
 	o := ownerOf(t)
-	closed := func(ports []Port, from string) (names, fix string) {
+	closed := func(ports []Port, f family, from string) (names, fix string) {
 		var list, commands []string
 		for _, p := range ports {
-			if chain, blocked := t.blocksAll(packet{hook: input, family: ipv4, proto: p.Proto, port: p.First}, links); blocked {
-				list, commands = append(list, p.String()), append(commands, o.passPort(p, from, chain))
+			if chain, blocked := t.blocksAll(packet{hook: input, family: f, proto: p.Proto, port: p.First}, links); blocked {
+				list, commands = append(list, p.String()), append(commands, o.passPort(p, f, from, chain))
 			}
 		}
 		return strings.Join(list, ", "), strings.Join(commands, " && ") + o.commit
 	}
-	if names, fix := closed(n.Served, "0.0.0.0/0"); names != "" {
+	if names, fix := closed(n.Served, ipv4, "0.0.0.0/0"); names != "" {
 		out = append(out, Topic.Warning(o.name+" drops connections to "+names+", published with the PROXY protocol"+o.caveat, fix))
 	}
+	// Each port is published over IPv6 too, so closing that may be intended.
+	if names, fix := closed(n.Served6, ipv6, "::/0"); names != "" && slices.ContainsFunc(links, func(l uplink) bool { return l.ipv6 }) {
+		out = append(out, Topic.Note(o.name+" drops connections over IPv6 to "+names+o.caveat, fix))
+	}
 	// Tunnels have no authentication, so the command must not open them to all hosts.
-	if names, fix := closed(n.Nodes, "$NODES"); names != "" {
+	if names, fix := closed(n.Nodes, ipv4, "$NODES"); names != "" {
 		nodes := "NETWORK"
 		if i := slices.IndexFunc(links, func(l uplink) bool { return l.private.IsValid() }); i >= 0 {
 			nodes = links[i].private.String()

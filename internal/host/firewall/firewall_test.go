@@ -32,7 +32,7 @@ const (
 // expect fails unless a table drops exactly the given kinds of traffic. It returns the findings.
 func expect(t *testing.T, of table, dropped ...string) string {
 	t.Helper()
-	got := strings.Join(finding.Warnings(needs.judge([]table{of}, []uplink{{name: "eth0"}, {"eth1", netip.MustParsePrefix("192.168.1.0/24")}})...), "\n")
+	got := strings.Join(finding.Warnings(needs.judge([]table{of}, []uplink{{name: "eth0"}, {name: "eth1", private: netip.MustParsePrefix("192.168.1.0/24")}})...), "\n")
 	for _, kind := range []string{outgoing, published, names, served, cluster, tunnels} {
 		if want := strings.Contains(strings.Join(dropped, "|"), kind); strings.Contains(got, kind) != want {
 			t.Errorf("drops %q: want %t, got:\n%s", kind, want, got)
@@ -95,5 +95,32 @@ func TestUnreadableRulesDoNotPass(t *testing.T) {
 	got := Check(t.Context(), func(context.Context, command.Command) (string, error) { return "", errors.New("no permission") }, needs)
 	if last := got[len(got)-1]; last.Severity != finding.Unchecked || !strings.Contains(last.Text, "no permission") {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestPortsOverIPv6(t *testing.T) {
+	n := Needs{Served6: []Port{{Proto: "tcp", First: 8080}}}
+	for name, c := range map[string]struct {
+		rules   string
+		hasIPv6 bool
+		fix     string
+	}{
+		"closed":              {"-P INPUT DROP\n", true, "ip6tables -I INPUT -s ::/0 -p tcp --dport 8080 -j ACCEPT"},
+		"with the remedy":     {"-P INPUT DROP\n-A INPUT -p tcp -m tcp --dport 8080 -j ACCEPT\n", true, ""},
+		"a host without IPv6": {"-P INPUT DROP\n", false, ""},
+	} {
+		run := func(context.Context, command.Command) (string, error) { return c.rules, nil }
+		rules, err := readIptables(t.Context(), run, ipv6, "ip6tables")
+		if err != nil {
+			t.Fatal(err)
+		}
+		var fix string
+		found := n.judge([]table{rules}, []uplink{{name: "eth0", ipv6: c.hasIPv6}})
+		for _, f := range found {
+			fix += f.Fix
+		}
+		if fix != c.fix || len(finding.Warnings(found...)) > 0 {
+			t.Errorf("%s: %+v, want a note with %q", name, found, c.fix)
+		}
 	}
 }

@@ -14,7 +14,7 @@ type owner struct {
 	commit string // appended to the commands of passPort
 	// passBridges returns one command for all bridges. chains has the chain that drops at each hook, if any.
 	passBridges func(bridges []string, chains map[hook]string) string
-	passPort    func(p Port, from, chain string) string
+	passPort    func(p Port, f family, from, chain string) string
 }
 
 func ownerOf(t table) owner {
@@ -39,7 +39,7 @@ var ufw = owner{
 	passBridges: func(bridges []string, _ map[hook]string) string {
 		return forEach(bridges, "+", "ufw allow in on $b to any port 53", "ufw route allow in on $b", "ufw route allow out on $b")
 	},
-	passPort: func(p Port, from, _ string) string {
+	passPort: func(p Port, _ family, from, _ string) string {
 		return fmt.Sprintf("ufw allow from %s to any port %s proto %s", from, p.span(":"), p.Proto)
 	},
 }
@@ -51,8 +51,9 @@ var firewalld = owner{
 	passBridges: func(bridges []string, _ map[hook]string) string {
 		return forEach(bridges, "+", "firewall-cmd --permanent --zone=trusted --change-interface=$b") + reloadFirewalld
 	},
-	passPort: func(p Port, from, _ string) string {
-		return fmt.Sprintf(`firewall-cmd --permanent --add-rich-rule="rule family=ipv4 source address=%s port port=%s protocol=%s accept"`, from, p.span("-"), p.Proto)
+	passPort: func(p Port, f family, from, _ string) string {
+		return fmt.Sprintf(`firewall-cmd --permanent --add-rich-rule="rule family=%s source address=%s port port=%s protocol=%s accept"`,
+			f.protocol(), from, p.span("-"), p.Proto)
 	},
 }
 
@@ -76,7 +77,7 @@ func iptables(t table) owner {
 			}
 			return forEach(bridges, "+", commands...)
 		},
-		passPort: func(p Port, from, chain string) string {
+		passPort: func(p Port, _ family, from, chain string) string {
 			return fmt.Sprintf("%s -I %s -s %s -p %s --dport %s -j ACCEPT", t.tool, chain, from, p.Proto, p.span(":"))
 		},
 	}
@@ -97,8 +98,8 @@ func nftables(t table) owner {
 			}
 			return forEach(bridges, `\*`, commands...)
 		},
-		passPort: func(p Port, from, chain string) string {
-			return fmt.Sprintf("%s%s ip saddr %s %s dport %s accept", insert, chain, from, p.Proto, p.span("-"))
+		passPort: func(p Port, f family, from, chain string) string {
+			return fmt.Sprintf("%s%s %s saddr %s %s dport %s accept", insert, chain, f, from, p.Proto, p.span("-"))
 		},
 	}
 }

@@ -26,6 +26,9 @@ const (
 	both family = "inet"
 )
 
+// protocol returns the name of one family in the conditions of rules.
+func (f family) protocol() string { return map[family]string{ipv4: "ipv4", ipv6: "ipv6"}[f] }
+
 // protoNumbers has the protocols as tools print them without /etc/protocols.
 var protoNumbers = map[string]string{"tcp": "6", "udp": "17", "sctp": "132"}
 
@@ -81,7 +84,7 @@ func (c condition) test(p packet) answer {
 	case rateField:
 		return maybe
 	case familyField:
-		equals = named(map[family]string{ipv4: "ipv4", ipv6: "ipv6"}[p.family])
+		equals = named(p.family.protocol())
 	case inField:
 		equals = named(p.in)
 	case outField:
