@@ -40,6 +40,8 @@ type DrainTask struct {
 	ID, Name string
 	Step     DrainStep
 	Detail   string // for users; may be ""
+	// AwaitedMembers names the replicas without which its stop would cost the majority, if any.
+	AwaitedMembers string
 }
 
 // Drain is the progress of a node's drain.
@@ -80,8 +82,8 @@ func (d *Drain) add(v View, nodeID string, now time.Time) {
 		if v.Service != nil && t.DesiredState <= api.TaskStateCompleted && draining(v.Nodes[nodeID]) {
 			row.Step, row.Detail = drainStep(v, t)
 			if replicated != nil && replicated.holdsQuorum(t) {
-				row.Step = DrainWaiting
-				row.Detail = "to keep a majority of the members serving, it waits for " + replicated.missingMembers(t) +
+				row.Step, row.AwaitedMembers = DrainWaiting, replicated.missingMembers(t)
+				row.Detail = "to keep a majority of the members serving, it waits for " + row.AwaitedMembers +
 					", also after the deadline; --deadline 0s stops it anyway"
 			}
 			d.End = loop.Later(d.End, v.drainEnd(t, now))

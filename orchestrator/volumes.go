@@ -61,7 +61,11 @@ func VolumeWait(t *api.Task) (name, reason string) {
 	if t.Status.State != api.TaskStatePending || volume.NodeID == "" {
 		return "", ""
 	}
-	reason = fmt.Sprintf("%s is on node %s, which cannot take the task: %s; make room there", DataName(volume.Name), volume.Hostname, t.Status.Err)
+	reason = fmt.Sprintf("%s is on node %s, which cannot take the task: %s", DataName(volume.Name), volume.Hostname, t.Status.Err)
+	if !lacksRoom(t) {
+		return volume.Name, reason
+	}
+	reason += "; make room there"
 	if !path.IsAbs(volume.Name) {
 		reason += fmt.Sprintf(", or run `satl volume move %s NODE`", volume.Name)
 	}

@@ -25,5 +25,6 @@ const (
 	ClientsPinned   NoteKind = "clients-pinned"   // they keep their connections, so tasks that were added get no requests
 	Crashes         NoteKind = "crashes"          // it crashes again and again, although it may serve now
 	OtherCause      NoteKind = "other-cause"      // see Diagnosis.Also
+	AwaitsMembers   NoteKind = "awaits-members"   // its rollout stops no task until more of its members serve
 	NodeAvoided     NoteKind = "node-avoided"     // its application is unhealthy on a node, and its traffic follows that
 )

@@ -62,6 +62,7 @@ const (
 	FaultMemory      FaultKind = "memory"      // it was short of memory
 	FaultDisk        FaultKind = "disk"        // one is full, or almost full
 	FaultSnapshot    FaultKind = "snapshot"    // a scheduled one has failed
+	FaultDrain       FaultKind = "drain"       // its drain waits for a member of a replicated database
 	FaultHold        FaultKind = "hold"        // a hold of ZFS keeps it from freeing space
 )
 

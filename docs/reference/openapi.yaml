@@ -2149,8 +2149,9 @@ components:
         - `memory`: it was short of memory
         - `disk`: one is full, or almost full
         - `snapshot`: a scheduled one has failed
+        - `drain`: its drain waits for a member of a replicated database
         - `hold`: a hold of ZFS keeps it from freeing space
-      enum: [down, shutdown, filter, address, clone, certificate, memory, disk, snapshot, hold]
+      enum: [down, shutdown, filter, address, clone, certificate, memory, disk, snapshot, drain, hold]
     FindingKind:
       type: string
       description: |-
@@ -2448,8 +2449,9 @@ components:
         - `clients-pinned`: they keep their connections, so tasks that were added get no requests
         - `crashes`: it crashes again and again, although it may serve now
         - `other-cause`: see Diagnosis.Also
+        - `awaits-members`: its rollout stops no task until more of its members serve
         - `node-avoided`: its application is unhealthy on a node, and its traffic follows that
-      enum: [no-probe, label, keys, required-missing, redirect, oom-kill, port-unused, port-shared, clients-pinned, crashes, other-cause, node-avoided]
+      enum: [no-probe, label, keys, required-missing, redirect, oom-kill, port-unused, port-shared, clients-pinned, crashes, other-cause, awaits-members, node-avoided]
     Notifications:
       type: object
       description: Notifications is the response of GET /satl/v1/notifications.

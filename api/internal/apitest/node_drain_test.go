@@ -4,6 +4,8 @@ package apitest
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,4 +55,27 @@ func TestNodeDrain(t *testing.T) {
 		return store.UpdateTask(tx, task)
 	})
 	expect("GET", "", satl.DrainComplete, 0)
+}
+
+func TestStatusOfADrainThatWaitsForAMember(t *testing.T) {
+	f := newFixture(t)
+	id, _ := f.create(t, `{"Name":"etcd","Labels":{"satl.preset":"production"},"Mode":{"Replicated":{"Replicas":3}},
+		"TaskTemplate":{"ContainerSpec":{"Image":"bb:1","Mounts":[{"Type":"volume","Source":"data{{.Task.Slot}}","Target":"/data"}]}}}`)
+	f.runTasks(t, id, 3)
+	f.cluster.update(t, func(tx store.Tx) error {
+		task := store.GetTask(tx, id[:20]+"3")
+		task.Status.State = api.TaskStateFailed
+		return store.UpdateTask(tx, task)
+	})
+	waits := func() bool {
+		return slices.ContainsFunc(into[satl.Status](t, f.must(t, 200, "GET", "/satl/v1/status", "")).Faults, func(f satl.NodeFault) bool {
+			return f.Kind == satl.FaultDrain && f.Warning && strings.Contains(f.Text, "task etcd.1 waits for")
+		})
+	}
+	if waits() {
+		t.Error("an active node waits")
+	}
+	if f.must(t, 200, "POST", "/satl/v1/nodes/vm/drain", ""); !waits() {
+		t.Errorf("the status does not say that the drain waits: %s", f.must(t, 200, "GET", "/satl/v1/status", ""))
+	}
 }

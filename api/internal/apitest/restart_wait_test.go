@@ -13,6 +13,7 @@ import (
 
 	"satld/api/satl"
 	"satld/executor"
+	"satld/internal/model/taskstate"
 	"satld/orchestrator"
 )
 
@@ -64,6 +65,7 @@ func TestTaskWaitsForVolume(t *testing.T) {
 		task := store.GetTask(tx, id)
 		orchestrator.BindToVolume(task, "data", "n2", "vm2")
 		task.Status = api.TaskStatus{State: api.TaskStatePending, Err: "no suitable node (insufficient resources on 1 node)"}
+		taskstate.Update(task, func(state *taskstate.State) { state.Placement.Refusals = taskstate.NoResources })
 		return store.UpdateTask(tx, task)
 	})
 	const why = "volume data is on node vm2, which cannot take the task: no suitable node (insufficient resources on 1 node); make room there, or run `satl volume move data NODE`"

@@ -251,6 +251,7 @@ func (in Input) exits(code int, e healthcheck.Evidence) *satl.Problem {
 		p.Advice = "Keep the application in the foreground. If it is meant to end, use --restart-condition on-failure, or a job."
 	case code < 0:
 		p.Cause = "has ended with an unknown exit code"
+		p.Advice = "Its node has lost the exit status, as when satld's shim is killed. See the log of satld there."
 	case code == 126, code == 127:
 		p.Advice = "Shells use this code for a program that is missing or cannot be executed: its last log lines may name it."
 	case signal > 0 && signal <= syscall.SIGTERM:

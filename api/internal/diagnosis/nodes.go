@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
 	"satld/cluster/objects"
@@ -17,6 +18,7 @@ import (
 	"satld/internal/model/reason"
 	"satld/internal/model/volumeapi"
 	"satld/internal/util/fault"
+	"satld/orchestrator"
 	"satld/swarmspec"
 )
 
@@ -37,6 +39,7 @@ func (x Examiner) nodeChecks(n *api.Node) []nodeCheck {
 		cloned,
 		x.ignoredRules,
 		x.shortDisks,
+		x.waitingDrain,
 		shortOfMemory,
 		failingSnapshots,
 		heldDatasets,
@@ -102,6 +105,28 @@ func (x Examiner) shortDisks(n *api.Node, _ time.Time) (faults []satl.NodeFault)
 		}
 		text := fault.Line(fmt.Sprintf("%s on node %s %s. %s", d.Name(), objects.HostName(n), d.State(), spaceAdvice(d)))
 		faults = append(faults, satl.NodeFault{Kind: satl.FaultDisk, Text: text, Warning: d.Level == diskspace.Low})
+	}
+	return faults
+}
+
+// waitingDrain warns of the tasks that stay on a drained node for the sake of a majority. No deadline ends that wait.
+func (x Examiner) waitingDrain(n *api.Node, now time.Time) (faults []satl.NodeFault) {
+	if n.Spec.Availability != api.NodeAvailabilityDrain {
+		return nil
+	}
+	var drain orchestrator.Drain
+	var err error
+	leader := x.Cluster.LeaderID()
+	x.Cluster.Store().View(func(tx store.ReadTx) { drain, err = orchestrator.DrainOf(tx, n.ID, leader, now) })
+	if err != nil {
+		x.Log.Warn("cannot read the progress of a drain", "node_id", n.ID, "err", err)
+	}
+	for _, t := range drain.Tasks {
+		if t.AwaitedMembers != "" {
+			text := fmt.Sprintf("node %s is not drained yet: to keep a majority of the members serving, task %s waits for %s",
+				objects.HostName(n), t.Name, t.AwaitedMembers)
+			faults = append(faults, satl.NodeFault{Kind: satl.FaultDrain, Text: fault.Line(text), Warning: true})
+		}
 	}
 	return faults
 }

@@ -13,6 +13,7 @@ import (
 	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/internal/model/condition"
+	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskopts"
 	"satld/internal/util/fault"
 )
@@ -31,6 +32,10 @@ func (in Input) notes(d satl.Diagnosis) (notes []satl.Note) {
 	}
 	if p := d.Also; p != nil {
 		add(satl.OtherCause, fmt.Sprintf("task %s has another problem: %s", p.Task, p.Cause), p.Advice)
+	}
+	if members := rolloutstate.Of(in.Service.UpdateStatus).AwaitedMembers; members != "" {
+		add(satl.AwaitsMembers, fault.Line("to keep a majority of the members serving, its rollout waits for "+members),
+			"It continues by itself when they serve.")
 	}
 	var killed, redirected *api.Task
 	var unprobed, pinned bool

@@ -22,6 +22,8 @@ import (
 	"satld/swarmspec"
 )
 
+const awaitsData = "The task waits for its data, and starts by itself once that is available."
+
 // placementProblem returns why a task has no node.
 func (in Input) placementProblem(t *api.Task) *satl.Problem {
 	status := fault.Line(orchestrator.ErrorOf(t))
@@ -30,10 +32,13 @@ func (in Input) placementProblem(t *api.Task) *satl.Problem {
 		return p
 	}
 	p := &satl.Problem{Kind: satl.Placement, Cause: status, Advice: "See which nodes are ready and active with `satl node ls`."}
-	refusals := taskstate.Of(t).Placement.Refusals
-	switch {
-	case t.Status.State == api.TaskStateNew && taskstate.Of(t).Volume.Name != "":
-		p.Advice = "The task waits for its data, and starts by itself once that is available."
+	refusals, data := taskstate.Of(t).Placement.Refusals, taskstate.Of(t).Volume
+	switch holder := in.Nodes[data.NodeID]; {
+	case t.Status.State == api.TaskStateNew && data.Name != "":
+		p.Advice = awaitsData
+	case holder != nil && whyUnavailable(holder) != "":
+		p.Cause = fault.Line(fmt.Sprintf("%s is on node %s, which %s", orchestrator.DataName(data.Name), objects.HostName(holder), whyUnavailable(holder)))
+		p.Advice = awaitsData
 	case refusals.Has(taskstate.NoResources):
 		p.Cause, p.Evidence = "no node has room for what it reserves", []string{status}
 		if r := t.Spec.Resources; r != nil && r.Reservations != nil {
@@ -49,6 +54,19 @@ func (in Input) placementProblem(t *api.Task) *satl.Problem {
 		p.Advice = "Use fewer replicas, or replace the network by one with a larger --subnet."
 	}
 	return p
+}
+
+// whyUnavailable returns the end of a sentence that says why a node takes no tasks, or "".
+func whyUnavailable(n *api.Node) string {
+	switch {
+	case n.Status.State == api.NodeStatus_DOWN:
+		return "is down"
+	case swarmspec.ShutsDown(n):
+		return "is shutting down"
+	case !available(n):
+		return "is drained or paused"
+	}
+	return ""
 }
 
 // noNode returns the problem of a spec that no node may run, or nil.

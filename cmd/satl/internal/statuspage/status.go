@@ -76,16 +76,21 @@ func headline(s satl.Status) string {
 	if s.Local {
 		return "on this node: " + text
 	}
-	ready, inactive := 0, 0
+	ready, draining, inactive := 0, 0, 0
 	for _, n := range s.Nodes {
 		if n.State == swarm.NodeStateReady {
 			ready++
 		}
-		if n.Availability != swarm.NodeAvailabilityActive {
+		if n.Availability == swarm.NodeAvailabilityDrain && n.Tasks > 0 {
+			draining++
+		} else if n.Availability != swarm.NodeAvailabilityActive {
 			inactive++
 		}
 	}
 	text += fmt.Sprintf("; %d of %s ready", ready, output.Plural(len(s.Nodes), "node"))
+	if draining > 0 {
+		text += fmt.Sprintf(", %d still draining", draining)
+	}
 	if inactive > 0 {
 		text += fmt.Sprintf(", %d drained or paused", inactive)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/docker/docker/api/types/swarm"
 	"github.com/mattn/go-runewidth"
 
 	"satld/api/satl"
@@ -69,6 +70,16 @@ func TestStoppedRequirementIsNotCalledHealthy(t *testing.T) {
 		var p Page
 		if p.addRequired(&required); p.String() != want {
 			t.Errorf("got %q, want %q", p.String(), want)
+		}
+	}
+}
+
+func TestHeadlineOfADrain(t *testing.T) {
+	s := daemontest.StatusOf(1)
+	for tasks, want := range []string{"ready, 1 drained or paused", "ready, 1 still draining"} {
+		s.Nodes[0].Availability, s.Nodes[0].Tasks = swarm.NodeAvailabilityDrain, tasks
+		if got := headline(s); !strings.HasSuffix(got, want) {
+			t.Errorf("with %d tasks: %s", tasks, got)
 		}
 	}
 }
