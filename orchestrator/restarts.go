@@ -266,6 +266,9 @@ func (r restartPlanner) spentUnnoticed(sl *slot) bool {
 
 // deferredTally returns the budget that the next task of an empty slot has used.
 func (r restartPlanner) deferredTally(sl *slot) restart.Tally {
+	if last := sl.last(); last != nil && isGlobal(r.Service) && r.stoppedInDelay(last) {
+		return r.used(last)
+	}
 	t := r.deferredEnd(sl)
 	if t == nil {
 		return restart.Tally{}
@@ -274,6 +277,12 @@ func (r restartPlanner) deferredTally(sl *slot) restart.Tally {
 		return r.used(t)
 	}
 	return r.used(t).Plus(restart.PolicyOf(t), since(t))
+}
+
+// stoppedInDelay reports whether a task of the current spec was stopped before its restart was due, as by a drain.
+func (r restartPlanner) stoppedInDelay(t *api.Task) bool {
+	own := r.stateOf(t)
+	return toldToStop(t) && own.Stop.OrderedAt.Before(own.Restart.DueAt) && sameVersion(r.specVersionOf(t), r.Service.SpecVersion)
 }
 
 // used returns what counts against the budget of a task's successor. A new spec
