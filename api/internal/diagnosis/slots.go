@@ -115,7 +115,8 @@ func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 		s.failed = previous
 		began = cmp.Or(began, orchestrator.FailingSince(s.failed))
 	}
-	if s.failed != nil && rejected(s.failed) && awaitsTurn(s.task, in.Now) {
+	forgotten := s.failed == nil && s.serving > 0 // restarts of the old task have pushed the failure out of the history
+	if (forgotten || s.failed != nil && rejected(s.failed)) && awaitsTurn(s.task, in.Now) {
 		s.failed = nil // its node has accepted it, so that cause is gone
 		return s, true
 	}
