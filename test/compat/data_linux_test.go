@@ -141,6 +141,7 @@ func TestStateOfRelease(t *testing.T) {
 		sameContent(t, dir, "cluster", n.clusterContent())
 		n.checkRevisions()
 		n.checkHistory(dir)
+		n.checkProject(dir)
 		sameContent(t, dir, "node", n.nodeContent(hasVolumes(t, dir)))
 	})
 }

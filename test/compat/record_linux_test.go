@@ -66,6 +66,9 @@ func recordData(n *node, dir string) {
 		writeList(t, dir, "releases", n.releaseContent())
 		writeList(t, dir, "incidents", n.incidentContent())
 	}
+	if hasProject(t, dir) {
+		n.populateProject()
+	}
 	writeList(t, dir, "cluster", n.clusterContent())
 
 	backup := "swarm backup backup"

@@ -61,7 +61,7 @@ var releasedLabels = map[string]string{
 	"satl.job.began":       "2026-03-04T05:06:10.0000005Z",
 	"satl.job.interrupted": "its node has stopped it",
 	"satl.job.timed-out":   "true",
-	// 0.6.0
+	// a70d7a8
 	"satl.placement.refusals": "34",
 	"satl.placement.in-place": "true",
 }
