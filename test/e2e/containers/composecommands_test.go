@@ -151,6 +151,28 @@ func TestComposeRunUsesTheFile(t *testing.T) {
 	p.ExpectSatl(0, "", "volume inspect shop_uploads")
 }
 
+// A backup script under cron lacks the variables of the deploy.
+func TestComposeRunStartsADependencyAsDeployed(t *testing.T) {
+	harness.Parallel(t)
+	p := newUserProject(harness.NewSite(t, 1).Nodes[0], commandsProject)
+	p.write("deploy.env", "DB=secret\n")
+	p.expect(0, "", "--env-file "+p.path("deploy.env")+" up db")
+	before := p.Service("shop_db").Spec
+	p.expect(0, "", "stop db")
+	p.happened("db-start db-stop")
+
+	out, code := p.Satl("compose", "-f", p.path("compose.yaml"), "run", "web", "true")
+	for _, want := range []string{"db is stopped, and starts as it was deployed", "shop_db differs from the file"} {
+		if code != 0 || !strings.Contains(out, want) {
+			t.Errorf("run exits with %d, want 0 and %q:\n%s", code, want, out)
+		}
+	}
+	p.happened("db-start migrate") // which was missing
+	if after := p.Service("shop_db").Spec; !reflect.DeepEqual(before, after) {
+		t.Errorf("a command has changed its dependency: %+v, then %+v", before, after)
+	}
+}
+
 func TestComposeMigratesANewDatabase(t *testing.T) {
 	harness.Parallel(t)
 	file := strings.Replace(commandsProject, `ports: ["8080:80"]`, "", 1) // nothing listens, which a later up would report

@@ -172,12 +172,16 @@ func AddEditFlags(cmd *cobra.Command) *Flags {
 	return f
 }
 
+// EditWaits reports whether the flags of AddEditFlags ask to wait for the services.
+func (f *Flags) EditWaits() bool {
+	return !cmdtree.IsSet(f.cmd, "detach") || cmdtree.IsSet(f.cmd, "wait") || f.Waits()
+}
+
 // Edit changes deployed services, and waits for them as a deploy does.
 func (d Deployment) Edit(ctx context.Context, services []swarm.Service, verb string, change func(*swarm.ServiceSpec)) error {
 	if len(services) == 0 {
 		return nil
 	}
-	d.Wait = !cmdtree.IsSet(d.Flags.cmd, "detach") || cmdtree.IsSet(d.Flags.cmd, "wait") || d.Flags.Waits()
 	w := newDeployWatch(d)
 	plan := deploy.NewEdit(w.daemon, d.Stack.Name, services)
 	if err := plan.AnnounceRestart(ctx, verb, change); err != nil {

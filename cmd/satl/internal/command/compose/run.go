@@ -5,7 +5,6 @@ package compose
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -20,11 +19,9 @@ import (
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/deployment"
-	"satld/cmd/satl/internal/exit"
 	"satld/cmd/satl/internal/output"
 	"satld/cmd/satl/internal/projectimage"
 	"satld/cmd/satl/internal/taskrun"
-	"satld/internal/model/depends"
 	"satld/internal/model/oneoff"
 	"satld/internal/model/preset"
 )
@@ -92,18 +89,18 @@ func (r *composeRun) prepare(ctx context.Context, source *compose.Source, servic
 	if d, _, err = d.WithProject(ctx, p, r.images); err != nil {
 		return spec, err
 	}
-	deployed, err := deployment.StackServices(ctx, r.docker, p.Name)
+	deployed, err := inspectProject(ctx, r.docker, p.Name)
 	if err != nil {
 		return spec, err
 	}
-	keepPresets(p, deployed)
+	keepPresets(p, deployed.services)
 	own := d.Stack
 	own.File, own.Login = p.Only(func(name string) bool { return name == service }).Stack, apiclient.SavedLogin(r.docker)
 	others := p.Only(func(name string) bool { return name != service })
 	if err := startDependencies(ctx, d, others, deployed); err != nil {
 		return spec, err
 	}
-	if err := r.awaitDependencies(ctx, others, conditionsFor(p, service, deployed)); err != nil {
+	if err := awaitDependencies(ctx, r.docker, others, conditionsFor(p, service, deployed)); err != nil {
 		return spec, err
 	}
 	return deploy.PrepareOneOff(ctx, deployment.NewDaemon(d.Docker), own)
@@ -116,52 +113,6 @@ func keepPresets(p *compose.Project, deployed []swarm.Service) {
 			deployment.AddPreset(&p.Stack.Services[i], old.Spec.Labels[preset.Label])
 		}
 	}
-}
-
-// startDependencies deploys those of the dependencies that are missing or stopped. Unlike Docker Compose it updates
-// no other: a nightly backup must not restart its database.
-func startDependencies(ctx context.Context, d deployment.Deployment, dependencies *compose.Project, deployed []swarm.Service) error {
-	if kept := dependencies.Only(func(name string) bool { return !isAbsent(name, deployed) }); len(kept.Stack.Services) > 0 {
-		d.Stack.File = kept.Stack
-		deploy.WarnOfChanges(ctx, deployment.NewDaemon(d.Docker), d.Stack)
-	}
-	absent := dependencies.Only(func(name string) bool { return isAbsent(name, deployed) })
-	if len(absent.Stack.Services) == 0 {
-		return nil
-	}
-	d.Stack.File, d.Stages = absent.Stack, absent.Stages()
-	return d.Run(ctx)
-}
-
-// conditionsFor returns the dependencies of a service, and those of others on a service that was absent: a migration that
-// completed long ago does not show that its database is up again.
-func conditionsFor(p *compose.Project, service string, deployed []swarm.Service) (all []depends.Dependency) {
-	for _, s := range p.InStartOrder() {
-		for _, on := range depends.Of(s.Deploy.Labels) {
-			matters := s.Name == service || isAbsent(on.Name, deployed)
-			if matters && !slices.Contains(all, on) {
-				all = append(all, on)
-			}
-		}
-	}
-	return all
-}
-
-func (r *composeRun) awaitDependencies(ctx context.Context, dependencies *compose.Project, conditions []depends.Dependency) error {
-	for _, on := range conditions {
-		if !dependencies.Selects(on.Name) {
-			continue
-		}
-		output.PrintLine(r.docker.Err(), "Waiting for %s: %s", on.Name, on.Condition.String())
-		switch err := deployment.DeployedProject(r.docker, dependencies.Name).AwaitDependency(ctx, on); {
-		case err == nil:
-		case on.Optional, on.Condition == depends.Started: // that does not ask for a service that works
-			output.PrintLine(r.docker.Err(), "WARNING: dependency %s does not work: %s", on.Name, exit.ErrorText(err))
-		default:
-			return fmt.Errorf("dependency %s has not reached %s: %w: use 'satl compose up %[1]s', or --no-deps", on.Name, on.Condition, err)
-		}
-	}
-	return nil
 }
 
 // toStderr is a client that leaves standard output to a one-off command, which may print a dump there.

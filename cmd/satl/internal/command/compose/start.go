@@ -53,7 +53,7 @@ func newComposeStart(docker command.Cli, project inProject) *cobra.Command {
 				output.PrintLine(docker.Err(), "WARNING: service %s stays stopped: it is not in the file, or in no active profile", s.Spec.Name)
 			}
 		}
-		d := deployment.Deployment{Docker: docker, Flags: flags, Stack: deploy.Stack{Name: p.Name}, Stages: p.Stages()}
+		d := deployment.Deployment{Docker: docker, Flags: flags, Wait: flags.EditWaits(), Stack: deploy.Stack{Name: p.Name}, Stages: p.Stages()}
 		return d.Edit(ctx, stopped, "Starting", withNewTasks(replicas))
 	})
 	return cmd
@@ -137,7 +137,7 @@ func newComposeRestart(docker command.Cli, project inProject) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		d := deployment.Deployment{Docker: docker, Flags: flags, Stack: deploy.Stack{Name: source.Name}}
+		d := deployment.Deployment{Docker: docker, Flags: flags, Wait: flags.EditWaits(), Stack: deploy.Stack{Name: source.Name}}
 		return restart(ctx, d, services, replicas, timeout)
 	})
 	return cmd

@@ -10,7 +10,6 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/cli/cli/command"
-	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
 
 	"satld/cmd/satl/compose"
@@ -118,18 +117,13 @@ func (u *composeUp) run(cmd *cobra.Command, source *compose.Source, names []stri
 
 // skipAbsent keeps the services from waiting for dependencies that are left out, and are stopped or not deployed.
 func (u *composeUp) skipAbsent(ctx context.Context, p *compose.Project) error {
-	deployed, err := deployment.StackServices(ctx, u.docker, p.Name)
+	deployed, err := inspectProject(ctx, u.docker, p.Name)
 	if err != nil {
 		return err
 	}
 	p.DoNotAwait(func(service string) bool {
 		leftOut := p.Defines(service) && !p.Selects(service)
-		return leftOut && isAbsent(service, deployed)
+		return leftOut && deployed.presenceOf(service) != present
 	})
 	return nil
-}
-
-// isAbsent reports whether a service is stopped or not deployed.
-func isAbsent(service string, deployed []swarm.Service) bool {
-	return !slices.ContainsFunc(deployed, func(s swarm.Service) bool { return deploy.Key(s.Spec) == service && !isStopped(s.Spec) })
 }
