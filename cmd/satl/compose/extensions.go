@@ -29,16 +29,10 @@ func quoteExtensionKeys(text []byte) ([]byte, error) {
 	if quoted == 0 {
 		return text, nil
 	}
-	var rewritten bytes.Buffer
-	out := yaml.NewEncoder(&rewritten)
 	for _, document := range documents {
 		spellOutNulls(document)
-		if err := out.Encode(document); err != nil {
-			return nil, err
-		}
 	}
-	err := out.Close()
-	return rewritten.Bytes(), err
+	return encode(documents...)
 }
 
 func quoteKeys(node *yaml.Node, inExtension bool) (quoted int) {

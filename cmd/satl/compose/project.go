@@ -14,7 +14,6 @@ import (
 	stackloader "github.com/docker/cli/cli/compose/loader"
 	stacktypes "github.com/docker/cli/cli/compose/types"
 	"github.com/sirupsen/logrus"
-	"go.yaml.in/yaml/v3"
 
 	"satld/internal/model/reason"
 	"satld/internal/model/taskopts"
@@ -121,7 +120,7 @@ func (s *Source) translate(model *types.Project) (*Project, error) {
 		return nil, err
 	}
 	p.prepareOrder()
-	text, err := yaml.Marshal(model)
+	text, err := marshal(model)
 	if err != nil {
 		return nil, err
 	}

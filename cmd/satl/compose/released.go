@@ -70,7 +70,16 @@ func StackFile(name string, stdin io.Reader) ([]byte, error) {
 
 // StackFiles returns files, or stdin for "-", as docker's `stack deploy` accepts them.
 func StackFiles(names []string, stdin io.Reader) ([][]byte, error) {
-	texts, warnings, err := stackFiles(names, stdin)
+	files, warnings, err := stackFiles(names, stdin)
+	if err != nil {
+		return nil, err
+	}
 	warn(warnings)
-	return texts, err
+	texts := make([][]byte, len(files))
+	for i, file := range files {
+		if texts[i], err = marshal(file); err != nil {
+			return nil, err
+		}
+	}
+	return texts, nil
 }

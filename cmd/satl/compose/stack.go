@@ -81,7 +81,7 @@ func (o StackOptions) asProject(ctx context.Context, stdin io.Reader) (*Project,
 }
 
 func (o StackOptions) asStack(names []string, stdin io.Reader) (_ *Project, warnings []string, _ error) {
-	texts, warnings, err := stackFiles(names, stdin)
+	files, warnings, err := stackFiles(names, stdin)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -90,11 +90,7 @@ func (o StackOptions) asStack(names []string, stdin io.Reader) (_ *Project, warn
 		return nil, nil, err
 	}
 	ignored := map[string][]string{}
-	for i, text := range texts {
-		file, err := stackloader.ParseYAML(text)
-		if err != nil {
-			return nil, nil, fmt.Errorf("%s: %w", names[i], err)
-		}
+	for i, file := range files {
 		details.ConfigFiles = append(details.ConfigFiles, stacktypes.ConfigFile{Filename: names[i], Config: file})
 		warnings = append(warnings, droppedByStacks(file, ignored)...)
 	}

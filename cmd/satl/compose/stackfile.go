@@ -13,7 +13,6 @@ import (
 
 	stackloader "github.com/docker/cli/cli/compose/loader"
 	"github.com/docker/cli/cli/compose/template"
-	"go.yaml.in/yaml/v3"
 
 	"satld/internal/model/depends"
 )
@@ -23,8 +22,8 @@ type mapping = map[string]any
 
 // stackFiles returns files, or stdin for "-", as docker's loader accepts them. In several files, only the addresses
 // of ports are rewritten. Variables are left to docker, except in those ports.
-func stackFiles(names []string, stdin io.Reader) (texts [][]byte, warnings []string, err error) {
-	files := make([]mapping, len(names))
+func stackFiles(names []string, stdin io.Reader) (files []mapping, warnings []string, err error) {
+	files = make([]mapping, len(names))
 	for i, name := range names {
 		text, err := readFile(name, stdin)
 		if err != nil {
@@ -42,13 +41,7 @@ func stackFiles(names []string, stdin io.Reader) (texts [][]byte, warnings []str
 	if err != nil {
 		return nil, nil, err
 	}
-	texts = make([][]byte, len(files))
-	for i, file := range files {
-		if texts[i], err = yaml.Marshal(file); err != nil {
-			return nil, nil, err
-		}
-	}
-	return texts, warnings, nil
+	return files, warnings, nil
 }
 
 func mergeAddresses(files []mapping) error {

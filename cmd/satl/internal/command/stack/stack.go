@@ -11,7 +11,6 @@ import (
 	"github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"go.yaml.in/yaml/v3"
 
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/cmdtree"
@@ -82,7 +81,10 @@ func namingStack(root, cmd *cobra.Command) *cobra.Command {
 
 // Print prints a project as a stack file.
 func Print(docker command.Cli, p *compose.Project) error {
-	out := yaml.NewEncoder(docker.Out())
-	out.SetIndent(2)
-	return out.Encode(p.Stack)
+	text, err := p.YAML()
+	if err != nil {
+		return err
+	}
+	_, err = docker.Out().Write(text)
+	return err
 }

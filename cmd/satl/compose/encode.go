@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package compose
+
+import (
+	"bytes"
+	"strings"
+	"unicode"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// YAML returns the project as a stack file.
+func (p *Project) YAML() ([]byte, error) { return marshal(p.Stack) }
+
+// marshal is yaml.Marshal for values whose strings must read back unchanged.
+func marshal[T any](value T) ([]byte, error) {
+	// The library makes a node by writing and parsing text. In the flow style, that has no blocks: see keepText.
+	var wrapper yaml.Node
+	err := wrapper.Encode(struct {
+		Value T `yaml:",flow"`
+	}{value})
+	if err != nil {
+		return nil, err
+	}
+	node := wrapper.Content[1]
+	useBlockStyle(node)
+	return encode(node)
+}
+
+// useBlockStyle undoes the flow style, and the quotes that only it needs.
+func useBlockStyle(node *yaml.Node) {
+	node.Style &^= yaml.FlowStyle | yaml.SingleQuotedStyle
+	for _, child := range node.Content {
+		useBlockStyle(child)
+	}
+}
+
+// encode returns the text of documents.
+func encode(documents ...*yaml.Node) ([]byte, error) {
+	var text bytes.Buffer
+	out := yaml.NewEncoder(&text)
+	out.SetIndent(2)
+	for _, document := range documents {
+		keepText(document)
+		if err := out.Encode(document); err != nil {
+			return nil, err
+		}
+	}
+	err := out.Close()
+	return text.Bytes(), err
+}
+
+// keepText gives each text of several lines a style that the encoder writes correctly. As a block, one that begins with
+// white space would lose that, or become invalid. Folded blocks would gain lines.
+func keepText(node *yaml.Node) {
+	const lineBreaks = "\u0085\u2028\u2029" // besides \n
+	isBlock := node.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0
+	if node.Kind == yaml.ScalarNode && (isBlock || strings.ContainsAny(node.Value, "\n"+lineBreaks)) {
+		style := yaml.LiteralStyle
+		if strings.IndexFunc(node.Value, unicode.IsSpace) == 0 || strings.ContainsAny(node.Value, lineBreaks) {
+			style = yaml.DoubleQuotedStyle
+		}
+		node.Style = node.Style&yaml.TaggedStyle | style
+	}
+	for _, child := range node.Content {
+		keepText(child)
+	}
+}
