@@ -100,6 +100,8 @@ type Diagnosis struct {
 	Summary string // one line: the cause of Problem, or else the progress
 	// OutageSince is set while a service that has served has no serving task, unless the user has stopped it. A minute later it is down.
 	OutageSince time.Time `json:",omitzero"`
+	// NextRun is when the schedule of a cron job starts it next. It is in the past while that run waits for the previous one.
+	NextRun time.Time `json:",omitzero"`
 	// Description says in one line how updates treat the service and where its data keeps it, and why. A manager sets it only for selected services.
 	Description string `json:",omitempty"`
 
@@ -150,6 +152,7 @@ const (
 	AppUnhealthy  ProblemKind = "application"    // the status file that the task keeps for its application is not healthy
 	Overloaded    ProblemKind = "overloaded"     // the task's probe times out or cannot run, but passes late
 	Pulling       ProblemKind = "pull"           // the task still gets its image
+	NeverDue      ProblemKind = "schedule"       // the schedule of a cron job never starts it
 	Overdue       ProblemKind = "overdue"        // another wait has passed its deadline
 )
 

@@ -1887,6 +1887,10 @@ components:
           type: array
           description: the services that it requires or starts after
           items: {type: string}
+        NextRun:
+          type: string
+          format: date-time
+          description: NextRun is when the schedule of a cron job starts it next. It is in the past while that run waits for the previous one.
         Notes:
           type: array
           description: a healthy service can have them too
@@ -2695,8 +2699,9 @@ components:
         - `application`: the status file that the task keeps for its application is not healthy
         - `overloaded`: the task's probe times out or cannot run, but passes late
         - `pull`: the task still gets its image
+        - `schedule`: the schedule of a cron job never starts it
         - `overdue`: another wait has passed its deadline
-      enum: [probe, probe-port, probe-command, readiness, required, out-of-memory, exit, image, start, constraint, placement, waiting, node, withdrawn, rollout-paused, published-port, port-taken, open-files, application, overloaded, pull, overdue]
+      enum: [probe, probe-port, probe-command, readiness, required, out-of-memory, exit, image, start, constraint, placement, waiting, node, withdrawn, rollout-paused, published-port, port-taken, open-files, application, overloaded, pull, schedule, overdue]
     Processes:
       type: object
       description: Processes is the response to GET /tasks/{task}/top.

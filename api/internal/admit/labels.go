@@ -21,9 +21,11 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/host/platform"
+	"satld/internal/model/crontab"
 	"satld/internal/model/jobrun"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/preset"
+	"satld/internal/model/stopmark"
 	"satld/internal/model/taskopts"
 	"satld/internal/model/traits"
 	"satld/internal/model/volumeapi"
@@ -297,10 +299,19 @@ func serviceLabelWarnings(spec *swarm.ServiceSpec) []string {
 	if why := unreadStatusFile(spec); why != "" {
 		warnings = append(warnings, fmt.Sprintf("the file of label %s is not read: %s", apps.LabelFile, why))
 	}
+	if neverDue(spec.Labels) {
+		warnings = append(warnings, fmt.Sprintf("it will never run on schedule, because %q names no day that exists", spec.Labels[crontab.Label]))
+	}
 	for i, w := range warnings {
 		warnings[i] = fmt.Sprintf("service %s: %s", spec.Name, w)
 	}
 	return warnings
+}
+
+// neverDue reports whether a job that is not stopped has a schedule that never starts it.
+func neverDue(labels map[string]string) bool {
+	schedule, err := crontab.Parse(labels[crontab.Label]) // checkSchedule reports the error
+	return err == nil && crontab.Never(schedule) && !stopmark.In(labels, nil)
 }
 
 // unreadStatusFile returns why the status file that a service names has no effect, or "".

@@ -23,6 +23,7 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/model/condition"
+	"satld/internal/model/jobrun"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
@@ -70,7 +71,7 @@ func Of(in Input) satl.Diagnosis {
 	d := satl.Diagnosis{
 		ID: svc.ID, Name: svc.Spec.Annotations.Name, Stack: svc.Spec.Annotations.Labels[apps.LabelStack],
 		Image: objects.ImageOf(svc.Spec.Task), Version: objects.ServiceVersion(svc), Job: svc.JobStatus != nil,
-		Rollout: in.rollout(), Canaries: in.canaries(),
+		Rollout: in.rollout(), Canaries: in.canaries(), NextRun: in.nextRun(),
 	}
 	slots, canaries := in.slots(d.Canaries != nil)
 	d.Restarts, d.RestartsLeft = in.budget()
@@ -210,6 +211,7 @@ func (in Input) troubles(slots, canaries []slot, d satl.Diagnosis, lacking bool)
 		}
 	}
 	add(in.failingJob())
+	add(in.impossibleSchedule())
 	add(in.missedRuns())
 	rollout := rolloutstate.Of(in.Service.UpdateStatus)
 	switch {
@@ -399,6 +401,8 @@ func (in Input) summary(d satl.Diagnosis, completed uint64) string {
 		return progress
 	case d.Job && d.Desired > 0:
 		return fmt.Sprintf("job: %d running, %d completed", d.Desired, completed)
+	case jobrun.Scheduled(&in.Service.Spec) && !in.followsSchedule():
+		return "stopped: its schedule is suspended"
 	case completed > 0 && d.Desired == 0:
 		return "completed"
 	case d.Job && d.Rollout != nil:

@@ -6,13 +6,12 @@
 package crontab
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
+	_ "time/tzdata" // any manager may become the leader, also one without a database of time zones
 
 	"github.com/robfig/cron/v3"
 )
@@ -20,53 +19,61 @@ import (
 // Label is the service label with the schedule of a job.
 const Label = "satl.schedule"
 
-// Parse parses a schedule: five fields as in crontab(5), or @hourly, @daily, @weekly,
-// @monthly, @yearly or "@every 6h". Times are in UTC, so that every leader reads them alike,
-// unless the schedule begins with a time zone: "CRON_TZ=Europe/Berlin 0 3 * * *".
+// Parse parses a schedule: five fields as in FreeBSD's crontab(5), a name such as @daily, or "@every 6h".
+// Times are in UTC, so that every leader reads them alike, unless the schedule begins with a time zone:
+// "CRON_TZ=Europe/Berlin 0 3 * * *". The schedule's Next returns the zero time if it is never due.
 func Parse(text string) (cron.Schedule, error) {
-	zone, rest := "CRON_TZ=UTC", strings.TrimSpace(text)
-	if strings.HasPrefix(rest, "CRON_TZ=") || strings.HasPrefix(rest, "TZ=") {
-		var ok bool
-		if zone, rest, ok = strings.Cut(rest, " "); !ok { // the parser would panic
+	zone, words := "CRON_TZ=UTC", strings.Fields(text)
+	if len(words) > 0 && (strings.HasPrefix(words[0], "CRON_TZ=") || strings.HasPrefix(words[0], "TZ=")) {
+		zone, words = words[0], words[1:]
+		if len(words) == 0 {
 			return nil, errors.New("has a time zone only")
 		}
 	}
-	schedule, err := cron.ParseStandard(zone + " " + withSundayAsZero(rest))
+	words, err := translate(words)
+	if err != nil {
+		return nil, err
+	}
+	schedule, err := cron.ParseStandard(zone + " " + strings.Join(words, " "))
 	if err != nil {
 		return nil, err
 	}
 	if every, ok := schedule.(cron.ConstantDelaySchedule); ok && every.Delay < time.Minute {
-		return nil, fmt.Errorf("must not run more often than once a minute, not every %v", every.Delay)
+		return nil, tooOften(every.Delay)
 	}
-	if fields, ok := schedule.(*cron.SpecSchedule); ok && fields.Location != time.UTC && !runsEveryHour(fields) {
-		return newWallClock(*fields), nil
+	if fields, ok := schedule.(*cron.SpecSchedule); ok {
+		return newCalendar(*fields, words)
 	}
 	return schedule, nil
 }
 
-// untilSunday matches the weekday 7 and ranges that end with it, such as 5-7 and 1-7/2.
-var untilSunday = regexp.MustCompile(`^(?:([0-7])-)?7(?:/([1-7]))?$`)
+// Never reports whether a schedule names no day that exists, as "0 3 31 2 *" does.
+func Never(schedule cron.Schedule) bool { return schedule.Next(time.Unix(0, 0)).IsZero() }
 
-// withSundayAsZero rewrites the weekdays of a schedule for the parser, which knows only 0 to 6.
-func withSundayAsZero(text string) string {
-	const weekdays = 4
-	fields := strings.Fields(text)
-	if len(fields) != weekdays+1 {
-		return strings.TrimSpace(text)
+// secondsAfterRun matches FreeBSD's pause after the end of each run, such as @300.
+var secondsAfterRun = regexp.MustCompile(`^@[0-9]+$`)
+
+// translate rewrites the forms of crontab(5) that the library does not know, or says why a job cannot have them.
+func translate(words []string) ([]string, error) {
+	switch text := strings.Join(words, " "); {
+	case text == "@every_minute":
+		return strings.Fields("* * * * *"), nil
+	case text == "@every_second":
+		return nil, tooOften(time.Second)
+	case text == "@reboot":
+		return nil, errors.New("a job belongs to the cluster, and cannot run at the boot of a machine")
+	case secondsAfterRun.MatchString(text):
+		return nil, fmt.Errorf("an interval cannot count from the end of a run: use \"@every %ss\", which counts from its start", text[1:])
+	case len(words) != fieldCount:
+		return words, nil
 	}
-	var days []string
-	for item := range strings.SplitSeq(fields[weekdays], ",") {
-		m := untilSunday.FindStringSubmatch(item)
-		if m == nil {
-			days = append(days, item)
-			continue
-		}
-		first, _ := strconv.Atoi(cmp.Or(m[1], "7")) // both are digits
-		step, _ := strconv.Atoi(cmp.Or(m[2], "1"))
-		for day := first; day <= 7; day += step {
-			days = append(days, strconv.Itoa(day%7))
-		}
+	days, err := listWeekdays(words[weekdayField])
+	if err != nil {
+		return nil, err
 	}
-	fields[weekdays] = strings.Join(days, ",")
-	return strings.Join(fields, " ")
+	return append(words[:weekdayField:weekdayField], days), nil
+}
+
+func tooOften(interval time.Duration) error {
+	return fmt.Errorf("must not run more often than once a minute, not every %v", interval)
 }

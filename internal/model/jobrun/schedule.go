@@ -39,7 +39,7 @@ func scheduleOf(job *api.Service, now time.Time) (cron.Schedule, time.Time) {
 		return nil, time.Time{}
 	}
 	schedule, err := crontab.Parse(job.Spec.Annotations.Labels[LabelSchedule])
-	if err != nil { // the API refuses it
+	if err != nil { // the status reports it
 		return nil, time.Time{}
 	}
 	last := time.Unix(job.JobStatus.LastExecution.GetSeconds(), 0)

@@ -108,7 +108,7 @@ func (p *Page) addOverview(s satl.Status, level detail) {
 		if d.State != satl.Healthy || d.LastFailure != nil && d.Rollout != nil && d.Rollout.State == swarm.UpdateStateRollbackCompleted {
 			rows = append(rows, d)
 		} else {
-			healthy = append(healthy, d.Name+"("+servingOf(d)+")")
+			healthy = append(healthy, d.Name+"("+briefly(d, s.At)+")")
 		}
 	}
 	var stateWidth, nameWidth, servingWidth int
@@ -222,6 +222,9 @@ func (p *Page) addService(d satl.Diagnosis, now time.Time) {
 	if d.Problem != nil {
 		p.AddProblem(d.Problem)
 	}
+	if !d.NextRun.IsZero() {
+		p.Add("  next run: ", nextRun(d.NextRun, now))
+	}
 	p.Add("  image: ", d.Image)
 	if d.Description != "" {
 		p.Add("  handling: ", d.Description)
@@ -236,6 +239,15 @@ func (p *Page) addService(d satl.Diagnosis, now time.Time) {
 	}
 	p.AddNotes(d.Notes)
 	p.AddLastFailure(d, now)
+}
+
+// nextRun says when a cron job runs: "2030-01-02 03:00 UTC, in 5h".
+func nextRun(due, now time.Time) string {
+	at := due.UTC().Format("2006-01-02 15:04 MST")
+	if due.Before(now) {
+		return at + ", overdue by " + Age(now.Sub(due))
+	}
+	return at + ", in " + Age(due.Sub(now))
 }
 
 // AddLastFailure adds when the last task failed, and why unless the service's problem says that.
@@ -314,6 +326,14 @@ func StateInSentence(d satl.Diagnosis, now time.Time) string {
 func ageUnknown(d satl.Diagnosis, now time.Time) bool {
 	nodeLost := d.Problem != nil && d.Problem.Kind == satl.NodeLost
 	return nodeLost && now.Sub(d.Since) < time.Second
+}
+
+// briefly returns what the overview says about a healthy service.
+func briefly(d satl.Diagnosis, now time.Time) string {
+	if d.NextRun.After(now) {
+		return "job, next in " + Age(d.NextRun.Sub(now))
+	}
+	return servingOf(d)
 }
 
 func servingOf(d satl.Diagnosis) string {

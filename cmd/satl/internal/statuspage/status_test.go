@@ -41,6 +41,16 @@ func TestSixCausesFitOnOneScreen(t *testing.T) {
 	}
 }
 
+func TestNextRunIsShown(t *testing.T) {
+	s := daemontest.StatusOf(0, satl.Diagnosis{Name: "backup", Job: true, State: satl.Healthy, NextRun: time.Date(2030, 1, 2, 3, 0, 0, 0, time.UTC)})
+	s.At = s.Services[0].NextRun.Add(-5 * time.Hour)
+	for selected, want := range map[bool]string{true: "  next run: 2030-01-02 03:00 UTC, in 5h\n", false: "healthy: backup(job, next in 5h)\n"} {
+		if got := New(terminal, s, selected).String(); !strings.Contains(got, want) {
+			t.Errorf("want %q in:\n%s", want, got)
+		}
+	}
+}
+
 func TestHeadlineWithoutALeader(t *testing.T) {
 	s := daemontest.StatusOf(1)
 	s.Leaderless = daemontest.Now.Add(-3 * time.Minute)
