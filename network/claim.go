@@ -47,6 +47,11 @@ type Claim struct {
 	Ended bool       `json:",omitempty"` // its container has ended
 	Since time.Time  `json:",omitzero"`  // when it was made, or its container ended
 	Used  time.Time  `json:",omitzero"`  // when a client last connected to it after that end
+
+	// These keep the address for a service that may return: see Claims.Follow.
+	ServiceName string `json:",omitempty"`
+	Orphaned    bool   `json:",omitempty"` // the service was removed, or has left the network
+	WasVIP      bool   `json:",omitempty"` // it was the virtual IP, and now counts as ended
 }
 
 // Claims are claims by their IPv4 address.
@@ -87,7 +92,7 @@ func (c Claims) LastOf(networkID string, o Owner) (last netip.Addr) {
 		return cmp.Or(c[a].Since.Compare(c[b].Since), a.Compare(b)) > 0
 	}
 	for a, claim := range c {
-		if claim.NetworkID != networkID || claim.ServiceID != o.ServiceID || claim.VIP {
+		if claim.NetworkID != networkID || claim.ServiceID != o.ServiceID || claim.VIP || claim.WasVIP {
 			continue
 		}
 		if o.Slot != "" && claim.Slot != o.Slot {
@@ -131,6 +136,7 @@ func (c Claims) AddVIP(n Network, serviceID string, held func(netip.Addr) bool, 
 
 // Service is what the claims of a service depend on. Nodes exchange it as JSON.
 type Service struct {
+	Name     string   `json:",omitempty"` // "" if the manager is too old to say
 	Networks []string // IDs
 	VIP      bool     `json:",omitempty"` // it has a virtual IP in each network
 	Named    bool     `json:",omitempty"` // its name resolves to that
@@ -142,10 +148,10 @@ type Service struct {
 
 func (s Service) equal(o Service) bool {
 	sameIdentity := s.Distinct == o.Distinct && s.BySlot == o.BySlot && s.KeepsAddresses == o.KeepsAddresses
-	return s.VIP == o.VIP && s.Named == o.Named && sameIdentity && slices.Equal(s.Networks, o.Networks)
+	return s.Name == o.Name && s.VIP == o.VIP && s.Named == o.Named && sameIdentity && slices.Equal(s.Networks, o.Networks)
 }
 
-// Releases reports whether a claim of the service is no longer needed. The zero value is a removed service.
+// Releases reports whether the service has no use for one of its claims. The zero value is a removed service.
 func (s Service) Releases(c Claim) bool {
 	return (c.VIP || c.Ended) && !slices.Contains(s.Networks, c.NetworkID) || c.VIP && !s.VIP
 }

@@ -19,6 +19,7 @@ const (
 // Spare returns the addresses of ended containers in a network, in the order in which others may get them:
 // first those that no client has used for their service, then the least recently used ones. A quiet client may
 // still know one of the former, so each service keeps its last few for as long as another has more.
+// All removed services count as one, or many short-lived ones would crowd out those that exist.
 func (c Claims) Spare(networkID string, now time.Time) []netip.Addr {
 	type ranked struct {
 		addr          netip.Addr
@@ -29,7 +30,7 @@ func (c Claims) Spare(networkID string, now time.Time) []netip.Addr {
 	var all []ranked
 	for a, claim := range c {
 		if claim.NetworkID == networkID && claim.Ended {
-			all = append(all, ranked{a, claim.ServiceID, claim.needed(now), claim.Since, 0})
+			all = append(all, ranked{a, claim.share(), claim.needed(now), claim.Since, 0})
 		}
 	}
 	order := func(a, b ranked) int {
@@ -49,6 +50,17 @@ func (c Claims) Spare(networkID string, now time.Time) []netip.Addr {
 		spare[i] = r.addr
 	}
 	return spare
+}
+
+// orphans is the share of all orphaned claims. No service has this ID.
+const orphans = "-"
+
+// share returns among which addresses Spare ranks that of a claim, or "" for a plain container.
+func (c Claim) share() string {
+	if c.Orphaned {
+		return orphans
+	}
+	return c.ServiceID
 }
 
 // firstOf returns the first of the spare addresses that a service has, and their number.
@@ -95,6 +107,8 @@ func (c Claims) Reclaim(spare []netip.Addr, serviceID string, now time.Time) net
 	_, theirs := c.firstOf(spare, c[spare[0]].ServiceID)
 	switch {
 	case ours == 0:
+		return spare[0]
+	case c[spare[0]].Orphaned && c[spare[0]].needed(now).IsZero():
 		return spare[0]
 	case c[own].needed(now).IsZero() || !c[spare[0]].needed(now).IsZero():
 		return own

@@ -120,27 +120,26 @@ func (s *state) unclaimed(containerID string, places []Place) bool {
 // membership is a service in one of its networks.
 type membership struct{ service, network string }
 
-// settleClaims ends the claims of this node's networks that are no longer needed, and gives a
+// settleClaims makes the claims of this node's networks follow their services, and gives a
 // virtual IP to each service with a task in them.
 func (s *state) settleClaims(now time.Time) {
 	leased, wanted, spare := s.taken(), make(map[membership]bool), make(map[string]int)
-	for a, c := range s.Claims {
-		if s.ofCluster(c) {
-			continue
-		}
-		if c.Ended { // the cluster has said so of a network that is gone
-			c.Ended = false
-			s.Claims[a] = c
-		}
-		if c.Ended = s.ended(c, leased[a]); c.Ended {
+	own := s.claims()
+	maps.DeleteFunc(own, func(_ netip.Addr, c Claim) bool { return s.ofCluster(c) })
+	if s.Services != nil {
+		own.Follow(s.Services, now)
+	}
+	for a, c := range own {
+		stored := c
+		stored.Ended = false // the leases tell
+		s.Claims[a] = stored
+		if c.Ended {
 			spare[c.NetworkID]++
 		}
 		if s.Services == nil || c.ServiceID == "" {
 			continue
 		}
 		switch service, at := s.Services[c.ServiceID], (membership{c.ServiceID, c.NetworkID}); {
-		case service.Releases(c):
-			delete(s.Claims, a)
 		case c.VIP:
 			wanted[at] = false
 		case c.NetworkID == DefaultID && !service.Named:
@@ -172,7 +171,8 @@ func (s *state) addVIP(at membership, leased map[netip.Addr]bool, now time.Time)
 	claims := s.claims()
 	claims.AddVIP(s.Networks[at.network].Network, at.service, func(a netip.Addr) bool { return leased[a] }, now)
 	for a, c := range claims {
-		if c.VIP {
+		if c.VIP && c.ServiceID == at.service {
+			c.ServiceName = s.Services[at.service].Name
 			s.Claims[a] = c
 		}
 	}

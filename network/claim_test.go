@@ -15,7 +15,7 @@ import (
 	"github.com/containerd/errdefs"
 )
 
-var webService = map[string]Service{"web": {Networks: []string{DefaultID}, VIP: true, Named: true}}
+var webService = map[string]Service{"web": {Name: "web", Networks: []string{DefaultID}, VIP: true, Named: true}}
 
 func attachFor(t *testing.T, m *Manager, id string, o Owner) netip.Addr {
 	t.Helper()
@@ -183,8 +183,19 @@ func TestClaimsFollowTheService(t *testing.T) {
 		t.Errorf("without tasks, for the next daemon: %v, %v", claims, services)
 	}
 	setClaims(t, m, ClusterClaims{Services: map[string]Service{}})
-	if claims, _ := m.Claims(); len(claims) != 0 {
+	if claims, _ := m.Claims(); !claims[addr].Orphaned || !claims[vip].Orphaned || m.VIP("web", DefaultID).IsValid() {
 		t.Errorf("after the removal: %v", claims)
+	}
+
+	m = open(t, dir, f)
+	blog := Service{Name: "blog", Networks: []string{DefaultID}, VIP: true, Named: true}
+	setClaims(t, m, ClusterClaims{Services: map[string]Service{"blog": blog}})
+	if got := attachFor(t, m, "t2", Owner{ServiceID: "blog"}); got == addr || m.VIP("blog", DefaultID) == vip {
+		t.Errorf("another service has %s and %s", got, m.VIP("blog", DefaultID))
+	}
+	setClaims(t, m, ClusterClaims{Services: map[string]Service{"blog": blog, "web2": webService["web"]}})
+	if claims, _ := m.Claims(); claims[addr].ServiceID != "web2" || claims[addr].Orphaned || m.VIP("web2", DefaultID) != vip {
+		t.Errorf("for the next service with that name: %v", claims)
 	}
 }
 

@@ -41,7 +41,7 @@ func claimServices(services []*api.Service, networks []*api.Network, clusters []
 		labels := s.Spec.Annotations.Labels
 		vip := slices.ContainsFunc(swarmspec.Serving(s), swarmspec.HasVirtualIP)
 		service := network.Service{
-			VIP: vip, Named: vip && cmp.Or(labels[LabelNameVIP], named) == "true",
+			Name: s.Spec.Annotations.Name, VIP: vip, Named: vip && cmp.Or(labels[LabelNameVIP], named) == "true",
 			Distinct: !vip || labels[healthcheck.LabelNotReady] == "true" || hasOwnData(s.Spec.Task.GetContainer()),
 		}
 		setIdentity(&service, &s.Spec)
@@ -116,7 +116,7 @@ func holdersOf(nodes []*api.Node, tasks []*api.Task) addressHolders {
 }
 
 // settleClaims returns the claims that agree with who has the addresses now: each task's address is
-// claimed for its service, and stays so after the task's end.
+// claimed for its service, and stays so after the end of the task, and of the service.
 func settleClaims(old overlayClaims, v allocView, holders addressHolders, now time.Time) overlayClaims {
 	out := make(overlayClaims)
 	for _, n := range v.networks {
@@ -125,7 +125,7 @@ func settleClaims(old overlayClaims, v allocView, holders addressHolders, now ti
 			if !c.VIP && !c.Ended {
 				c.Ended, c.Since = true, now.UTC()
 			}
-			if _, held := holders[n.ID][a]; !held && !v.claimants[c.ServiceID].Releases(c) {
+			if _, held := holders[n.ID][a]; !held {
 				claims[a] = c
 			}
 		}
@@ -136,6 +136,7 @@ func settleClaims(old overlayClaims, v allocView, holders addressHolders, now ti
 				claims[a] = network.Claim{NetworkID: n.ID, Owner: owner}
 			}
 		}
+		claims.Follow(v.claimants, now)
 		for _, a := range claims.Excess(n.ID, now) {
 			delete(claims, a)
 		}
@@ -162,6 +163,7 @@ func addVIPs(all overlayClaims, v allocView, holders addressHolders, now time.Ti
 				claims.AddVIP(room, id, held, now)
 			}
 		}
+		claims.Follow(v.claimants, now) // the new ones lack their service's name
 	}
 }
 

@@ -77,8 +77,13 @@ func TestClaimsOfAService(t *testing.T) {
 		t.Errorf("after the updates: %v", claims)
 	}
 	must(s.Update(func(tx store.Tx) error { return store.DeleteService(tx, "web") }))
-	if claims := pass(); len(claims) != 1 {
+	if claims := pass(); len(claims) != 13 || !claims[vip].Ended || claims[vip].VIP {
 		t.Errorf("while the last task of the removed service stops: %v", claims)
+	}
+	web.ID, web.Meta = "next", api.Meta{}
+	must(s.Update(func(tx store.Tx) error { return store.CreateService(tx, web) }))
+	if claims := pass(); claims[learned].ServiceID != "next" || claims[vip].ServiceID != "next" || !claims[vip].VIP {
+		t.Errorf("for the next service with that name: %v", claims)
 	}
 }
 
