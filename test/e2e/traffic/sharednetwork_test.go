@@ -34,13 +34,17 @@ networks:
 func TestProxyOutlivesAnotherProject(t *testing.T) {
 	for name, c := range map[string]struct{ create, network, vip string }{
 		"external overlay": {"network create -d overlay edge", "{name: edge, external: true}", "true"},
+		"external bridge":  {"network create edge", "{name: edge, external: true}", "true"},
+		"the same name":    {"", "{name: edge}", "false"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			harness.Parallel(t)
 			d := harness.NewSite(t, 1).Nodes[0]
 			d.ExpectSatl(0, "", "swarm init")
 			d.ExpectSatl(0, "", "swarm update --dns-vip="+c.vip)
-			d.ExpectSatl(0, "", c.create)
+			if c.create != "" {
+				d.ExpectSatl(0, "", c.create)
+			}
 			shop, blog, proxy := sharingProject(t, "shop", c.network), sharingProject(t, "blog", c.network), sharingProject(t, "proxy", c.network)
 			d.ExpectSatl(0, "", shop+" up -d")
 			d.ExpectSatl(0, "", proxy+" up -d")
@@ -71,4 +75,17 @@ func TestProxyOutlivesAnotherProject(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The project that has created a network leaves it to a container, and removes it when that is gone.
+func TestDownKeepsANetworkInUse(t *testing.T) {
+	harness.Parallel(t)
+	d := harness.NewSite(t, 1).Nodes[0]
+	shop := sharingProject(t, "shop", "{name: edge, attachable: true}")
+	d.ExpectSatl(0, "", shop+" up -d")
+	d.Docker("run", "-d", "--name", "proxy", "--network", "edge", "app:1", "/app")
+	d.ExpectSatl(0, "Keeping network edge, which is still used by proxy", shop+" down")
+	d.Docker("rm", "-f", "proxy")
+	d.ExpectSatl(0, "Removing network edge", shop+" down")
+	d.Refused("not found", "network", "inspect", "edge")
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/compose/convert"
 	composetypes "github.com/docker/cli/cli/compose/types"
-	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/network"
@@ -92,6 +91,7 @@ type Plan struct {
 
 	missing  []string
 	atomic   bool
+	compose  bool               // see Stack.Compose
 	restarts bool               // see satl.StartDeploy
 	last     satl.StackDeployed // the result of the last step
 }
@@ -104,7 +104,7 @@ func Filter(stack string) filters.Args {
 // NewPlan has the daemon check a stack, and finds what must change. It may pull images, but writes nothing else.
 func NewPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 	stack = stack.withValidNames()
-	p, namespace := &Plan{daemon: d, name: stack.Name, path: stack.Path, atomic: stack.Atomic}, convert.NewNamespace(stack.Name)
+	p, namespace := &Plan{daemon: d, name: stack.Name, path: stack.Path, atomic: stack.Atomic, compose: stack.Compose}, convert.NewNamespace(stack.Name)
 	secrets, configs, err := declaredFiles(d, stack)
 	if err != nil {
 		return nil, err
@@ -139,14 +139,10 @@ func NewPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 	if err := d.Call(ctx, http.MethodPost, "/stacks/check", &checked, nil); err != nil {
 		return nil, err
 	}
-	if err := p.checkExternalNetworks(ctx, external); err != nil {
-		return nil, err
-	}
-	existing, err := p.existingNetworks(ctx)
+	existing, err := p.planNetworks(ctx, checked.Networks, external)
 	if err != nil {
 		return nil, err
 	}
-	p.networks = slices.DeleteFunc(checked.Networks, func(n network.CreateRequest) bool { return hasNetwork(existing, n.Name) })
 	if err := p.warnOfSeparation(ctx, existing, checked.Services); err != nil {
 		return nil, err
 	}
@@ -160,53 +156,10 @@ func NewPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 
 func (p *Plan) files() []*files { return []*files{p.secrets, p.configs} }
 
-func usedNetworks(file *composetypes.Config) map[string]struct{} {
-	used := map[string]struct{}{}
-	for _, s := range file.Services {
-		if len(s.Networks) == 0 {
-			used["default"] = struct{}{}
-		}
-		for name := range s.Networks {
-			used[name] = struct{}{}
-		}
-	}
-	return used
-}
-
-func (p *Plan) checkExternalNetworks(ctx context.Context, external []string) error {
-	for _, name := range external {
-		if !container.NetworkMode(name).IsUserDefined() {
-			continue
-		}
-		n, err := p.daemon.NetworkInspect(ctx, name, network.InspectOptions{})
-		if err != nil {
-			return fmt.Errorf("external network %s: %w", name, err)
-		}
-		if n.Scope != "swarm" {
-			return fmt.Errorf("external network %s has the scope %s, but a stack needs the scope swarm: "+
-				"create it with 'satl network create -d overlay --attachable %[1]s'", name, n.Scope)
-		}
-	}
-	return nil
-}
-
-func (p *Plan) existingNetworks(ctx context.Context) ([]network.Summary, error) {
-	return p.daemon.NetworkList(ctx, network.ListOptions{Filters: Filter(p.name)})
-}
-
-func hasNetwork(list []network.Summary, name string) bool {
-	return slices.ContainsFunc(list, func(n network.Summary) bool { return n.Name == name })
-}
-
 // Prepare creates the networks, secrets and configs that the services need.
 func (p *Plan) Prepare(ctx context.Context) error {
-	for _, n := range p.networks {
-		p.daemon.say("Creating network %s", n.Name)
-		if _, err := p.daemon.NetworkCreate(ctx, n.Name, n.CreateOptions); err != nil {
-			if existing, _ := p.existingNetworks(ctx); !hasNetwork(existing, n.Name) { // else another deploy was faster
-				return fmt.Errorf("create network %s: %w", n.Name, err)
-			}
-		}
+	if err := p.createNetworks(ctx); err != nil {
+		return err
 	}
 	for _, f := range p.files() {
 		if err := f.store(ctx); err != nil {

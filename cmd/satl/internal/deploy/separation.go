@@ -15,7 +15,7 @@ import (
 )
 
 // warnOfSeparation warns about what tasks share on one machine, but not on several.
-func (p *Plan) warnOfSeparation(ctx context.Context, existing []network.Summary, specs []swarm.ServiceSpec) error {
+func (p *Plan) warnOfSeparation(ctx context.Context, existing existingNetworks, specs []swarm.ServiceSpec) error {
 	warnings := separated(existing, p.networks, specs)
 	if len(warnings) == 0 {
 		return nil
@@ -29,9 +29,14 @@ func (p *Plan) warnOfSeparation(ctx context.Context, existing []network.Summary,
 	return err
 }
 
-func separated(existing []network.Summary, planned []network.CreateRequest, specs []swarm.ServiceSpec) (warnings []string) {
+func separated(existing existingNetworks, planned []network.CreateRequest, specs []swarm.ServiceSpec) (warnings []string) {
 	const bridge = " is a bridge, which connects only the tasks of one node: "
-	for _, n := range existing {
+	for _, n := range existing.shared {
+		if n.Driver == network.NetworkBridge {
+			warnings = append(warnings, "network "+n.Name+bridge+"keep its services on one node, or create it again with 'satl network create -d overlay --attachable "+n.Name+"'")
+		}
+	}
+	for _, n := range existing.own {
 		if n.Driver == network.NetworkBridge {
 			warnings = append(warnings, "network "+n.Name+bridge+"'satl compose down' and 'up' make it an overlay network")
 		}

@@ -22,9 +22,12 @@ func TestSeparated(t *testing.T) {
 		}
 	}
 	got := separated(
-		[]network.Summary{{Name: "back", Driver: "bridge"}, {Name: "front", Driver: "overlay"}}, nil,
+		existingNetworks{
+			own:    []network.Summary{{Name: "back", Driver: "bridge"}, {Name: "front", Driver: "overlay"}},
+			shared: []network.Summary{{Name: "proxy", Driver: "bridge"}, {Name: "edge", Driver: "overlay"}},
+		}, nil,
 		[]swarm.ServiceSpec{service(1, "db"), service(2, "uploads"), service(2, "own{{.Task.Slot}}"), service(2, "pinned", "node.id==a")})
-	if len(got) != 2 || !strings.Contains(got[0], "network back") || !strings.Contains(got[1], "volume uploads") {
+	if len(got) != 3 || !strings.Contains(got[0], "--attachable proxy") || !strings.Contains(got[1], "network back") || !strings.Contains(got[2], "volume uploads") {
 		t.Errorf("warnings: %q", got)
 	}
 }

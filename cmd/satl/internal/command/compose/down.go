@@ -93,7 +93,11 @@ func (d *composeDown) removeRest(cmd *cobra.Command, stack string, hadServices b
 	if err != nil || len(left) > 0 {
 		return err
 	}
-	if hadServices { // `stack rm` would say that it has found nothing
+	spared, err := spareSharedNetworks(cmd.Context(), d.docker, stack)
+	if err != nil {
+		return err
+	}
+	if hadServices || spared { // `stack rm` would say that it has found nothing
 		if has, err := deployment.DeployedProject(d.docker, stack).HasResources(cmd.Context()); !has {
 			return err
 		}

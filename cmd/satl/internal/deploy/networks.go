@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/docker/cli/cli/compose/convert"
+	composetypes "github.com/docker/cli/cli/compose/types"
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/network"
+)
+
+// existingNetworks are the networks of a stack that a deploy need not create.
+type existingNetworks struct {
+	own    []network.Summary
+	shared []network.Summary // the user or another project has created them
+}
+
+func usedNetworks(file *composetypes.Config) map[string]struct{} {
+	used := map[string]struct{}{}
+	for _, s := range file.Services {
+		if len(s.Networks) == 0 {
+			used["default"] = struct{}{}
+		}
+		for name := range s.Networks {
+			used[name] = struct{}{}
+		}
+	}
+	return used
+}
+
+// planNetworks checks the external networks, and finds which of the declared ones are missing.
+func (p *Plan) planNetworks(ctx context.Context, declared []network.CreateRequest, external []string) (existing existingNetworks, err error) {
+	if existing.shared, err = p.externalNetworks(ctx, external); err != nil {
+		return existing, err
+	}
+	usable, err := p.usableNetworks(ctx)
+	if err != nil {
+		return existing, err
+	}
+	for _, wanted := range declared {
+		n, found := findNetwork(usable, wanted.Name)
+		switch {
+		case !found:
+			p.networks = append(p.networks, wanted)
+		case p.compose && n.Labels[convert.LabelNamespace] != p.name:
+			existing.shared = append(existing.shared, n)
+			p.daemon.warn("network %s was not created for this project, and keeps its settings: declare it with 'external: true' if you mean to share it", n.Name)
+		default:
+			existing.own = append(existing.own, n)
+		}
+	}
+	return existing, nil
+}
+
+// externalNetworks returns those of the named networks that are not predefined. As in Docker, only a Compose project may use a bridge.
+func (p *Plan) externalNetworks(ctx context.Context, names []string) (found []network.Summary, _ error) {
+	for _, name := range names {
+		if !container.NetworkMode(name).IsUserDefined() {
+			continue
+		}
+		n, err := p.daemon.NetworkInspect(ctx, name, network.InspectOptions{})
+		if err != nil {
+			return nil, fmt.Errorf("external network %s: %w", name, err)
+		}
+		if n.Scope != "swarm" && !p.compose {
+			return nil, fmt.Errorf("external network %s has the scope %s, but a stack needs the scope swarm: "+
+				"create it with 'satl network create -d overlay --attachable %[1]s'", name, n.Scope)
+		}
+		found = append(found, n)
+	}
+	return found, nil
+}
+
+// usableNetworks returns the networks that can stand for a declared one of the same name. As in Docker, a stack
+// takes only its own, and a Compose project those of others too.
+func (p *Plan) usableNetworks(ctx context.Context) ([]network.Summary, error) {
+	if !p.compose {
+		return p.daemon.NetworkList(ctx, network.ListOptions{Filters: Filter(p.name)})
+	}
+	all, err := p.daemon.NetworkList(ctx, network.ListOptions{})
+	return slices.DeleteFunc(all, func(n network.Summary) bool { return n.Ingress || !container.NetworkMode(n.Name).IsUserDefined() }), err
+}
+
+func findNetwork(list []network.Summary, name string) (network.Summary, bool) {
+	i := slices.IndexFunc(list, func(n network.Summary) bool { return n.Name == name })
+	if i < 0 {
+		return network.Summary{}, false
+	}
+	return list[i], true
+}
+
+// createNetworks creates the missing networks.
+func (p *Plan) createNetworks(ctx context.Context) error {
+	for _, n := range p.networks {
+		p.daemon.say("Creating network %s", n.Name)
+		_, err := p.daemon.NetworkCreate(ctx, n.Name, n.CreateOptions)
+		if err == nil {
+			continue
+		}
+		usable, _ := p.usableNetworks(ctx)                   // if this fails too, err says why
+		if _, found := findNetwork(usable, n.Name); !found { // else another deploy was faster
+			return fmt.Errorf("create network %s: %w", n.Name, err)
+		}
+	}
+	return nil
+}
