@@ -112,6 +112,7 @@ func (l layout) findings(poolCommand func(netip.Prefix) string) (out []finding.F
 		}
 		out = append(out, f)
 	}
+	out = append(out, l.hiddenRoutes()...)
 	if len(out) == 0 {
 		out = append(out, addressTopic.OK(fmt.Sprintf("the network pool %s conflicts with no interface or route", l.Network)))
 	}

@@ -5,6 +5,7 @@ package network
 import (
 	"net"
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/vishvananda/netlink"
@@ -50,5 +51,22 @@ func TestOnlyOnLinkRoutesConflict(t *testing.T) {
 			t.Errorf("route %v: Conflicts = %v, %v", c.route, got, err)
 		}
 		nettest.Must(t, netlink.RouteDel(&c.route))
+	}
+}
+
+func TestNewNodeAvoidsARoute(t *testing.T) {
+	uplink(t)
+	to, err := netlink.ParseIPNet("10.0.0.0/8")
+	nettest.Must(t, err)
+	route := &netlink.Route{Dst: to, Gw: net.IPv4(192, 0, 2, 2)}
+	nettest.Must(t, netlink.RouteAdd(route))
+	defer func() { nettest.Must(t, netlink.RouteDel(route)) }()
+	for pool, want := range map[netip.Prefix]string{
+		{}:          "the network pool 172.30.0.0/16 conflicts with no",
+		DefaultPool: "10.0.0.0/8 (a route through interface nuplink0) covers network pool 10.88.0.0/16",
+	} {
+		if got := addressFindings(t, Config{StateDir: t.TempDir(), Pool: pool}); len(got) != 1 || !strings.HasPrefix(got[0].Text, want) {
+			t.Errorf("configured pool %s: got %v, want %q", pool, got, want)
+		}
 	}
 }

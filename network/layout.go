@@ -86,9 +86,11 @@ func survey(ctx context.Context, cfg Config, host links, s *state) (l layout, er
 
 // freePool returns a network pool that is neither in use on the host nor needed for overlay networks.
 func (l layout) freePool() (netip.Prefix, bool) {
-	for _, p := range networkPools {
-		if l.free(p) && (!l.overlayChosen || !p.Overlaps(firstOverlays(l.Overlay))) {
-			return p, true
+	for _, usable := range l.standards() {
+		for _, p := range networkPools {
+			if usable(p) && (!l.overlayChosen || !p.Overlaps(firstOverlays(l.Overlay))) {
+				return p, true
+			}
 		}
 	}
 	return netip.Prefix{}, false
@@ -97,14 +99,28 @@ func (l layout) freePool() (netip.Prefix, bool) {
 // freeOverlayPool returns an overlay pool whose first networks this node can join, or else the
 // default: a node that joins a cluster needs none.
 func (l layout) freeOverlayPool() netip.Prefix {
-	for _, p := range overlayPools {
-		if l.free(firstOverlays(p)) && !contains(l.Network, p) {
-			return p
+	for _, usable := range l.standards() {
+		for _, p := range overlayPools {
+			if usable(firstOverlays(p)) && !contains(l.Network, p) {
+				return p
+			}
 		}
 	}
 	return DefaultOverlayPool
 }
 
+// standards returns the tests for a pool, the strictest first. A range inside a wider route works, but hides the
+// hosts that have its addresses behind that route.
+func (l layout) standards() []func(netip.Prefix) bool {
+	return []func(netip.Prefix) bool{l.unrouted, l.free}
+}
+
+// unrouted reports whether no network or route of the host overlaps p.
+func (l layout) unrouted(p netip.Prefix) bool {
+	return !slices.ContainsFunc(l.used, func(u usedPrefix) bool { return u.Prefix.Overlaps(p) })
+}
+
+// free reports whether bridges can have the addresses of p.
 func (l layout) free(p netip.Prefix) bool {
 	return !slices.ContainsFunc(l.used, func(u usedPrefix) bool { return u.obstructs(p) })
 }
