@@ -24,7 +24,7 @@ import (
 	"satld/image"
 	"satld/internal/host/platform"
 	"satld/internal/model/condition"
-	"satld/internal/model/depends"
+	"satld/internal/model/facts"
 	"satld/internal/model/replica"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
@@ -267,7 +267,7 @@ func (c *controller) await(ctx context.Context, ctr *Container, untilReady bool)
 		case <-ready:
 			return c.executor.backends.awaitConfirmed(ctx, ctr)
 		case <-done:
-			runsOnce := c.task().JobIteration != nil || depends.IsMigration(c.task().ServiceAnnotations.Labels)
+			runsOnce := c.task().JobIteration != nil || facts.IsMigration(c.task().ServiceAnnotations.Labels)
 			if rec = ctr.record(); runsOnce && !rec.Failed() && !rec.StoppedForShutdown() {
 				return nil // it may have completed before the machine was shut down, and must not run twice
 			}

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"satld/internal/model/guess"
+	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 )
 
@@ -19,7 +19,7 @@ func TestWaivedProbe(t *testing.T) {
 		bad, id := failingSwitch(b), taskContainerID("task1")
 		bad.Store(true)
 		task := labelled(everySecond(3), map[string]string{"satl.health.start-limit": "5m"})
-		task.ServiceAnnotations.Labels = map[string]string{preset.Label: preset.Production, preset.LabelFilled: preset.Inherit + "," + preset.StartLimit}
+		task.ServiceAnnotations.Labels = map[string]string{preset.Label: preset.Production, facts.LabelFilled: (facts.Inherit | facts.StartLimit).String()}
 		expect := func(when string, serving, waived bool) Snapshot {
 			t.Helper()
 			time.Sleep(20 * time.Second)
@@ -41,7 +41,7 @@ func TestWaivedProbe(t *testing.T) {
 		expect("after its adoption", true, true)
 
 		task = task.Copy()
-		task.ServiceAnnotations.Labels = guess.Proved.Put(task.ServiceAnnotations.Labels)
+		task.ServiceAnnotations.Labels = facts.ProbeProved.Put(task.ServiceAnnotations.Labels)
 		if err := c.Update(t.Context(), task); err != nil {
 			t.Fatal(err)
 		}

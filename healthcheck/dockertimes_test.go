@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"satld/healthcheck/probe"
+	"satld/internal/model/facts"
 	"satld/internal/model/guess"
 )
 
@@ -82,7 +83,7 @@ func deployedAs(way string, hc container.HealthConfig, port uint16) (Policy, err
 	case "preset, image":
 		spec.Healthcheck, spec.Labels[LabelInherit] = &container.HealthConfig{StartInterval: hc.StartInterval}, inheritAuto
 		spec.Guesses = withPreset
-		spec.Guesses.Probe = guess.Proved
+		spec.Guesses.Probe = facts.ProbeProved
 	}
 	if spec.Guesses.Tightened && spec.Healthcheck.StartPeriod == 0 {
 		spec.Labels[labelStartLimit], spec.Guesses.StartLimit = "5m", true

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"satld/healthcheck/probe"
-	"satld/internal/model/guess"
+	"satld/internal/model/facts"
 )
 
 // This file lets a task run without a probe that the preset has taken from its image. That may be meant for
@@ -17,7 +17,7 @@ import (
 // waives reports whether a failure ends the wait for the first pass of an optional probe.
 func (h Health) waives(s Settings, started time.Time, r Result) bool {
 	switch {
-	case h.Waived, s.guesses.Probe == guess.Waived:
+	case h.Waived, s.guesses.Probe == facts.ProbeWaived:
 		return true
 	case len(h.Log) > 1 && cannotRun(h.Log[len(h.Log)-2]) && cannotRun(r):
 		return true // once may be the end of the task

@@ -6,26 +6,26 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/model/guess"
+	"satld/internal/model/facts"
 )
 
 func TestImageProbeIsWaived(t *testing.T) {
 	refused := printed(7, "curl: (7) Failed to connect")
 	worker := failsBetween(0, forever, refused)
 	for name, c := range map[string]struct {
-		fit  guess.Fit
+		fit  facts.Fit
 		task behaviour
 		want fate
 	}{
-		"the first worker":     {guess.Untried, worker, fate{waived: 90 * sec}},
-		"a later worker":       {guess.Waived, worker, fate{waived: 5 * sec}},
-		"a missing program":    {guess.Untried, failsBetween(0, forever, printed(127, "")), fate{waived: 10 * sec}},
-		"a slow site":          {guess.Untried, failsBetween(0, 90*sec, refused), fate{healthy: 90 * sec}},
-		"a slower site":        {guess.Untried, failsBetween(0, 200*sec, refused), fate{waived: 90 * sec, healthy: 200 * sec}},
-		"a site that warms up": {guess.Untried, failsBetween(0, 200*sec, printed(22, curl503)), fate{healthy: 200 * sec}},
-		"endless 503":          {guess.Untried, failsBetween(0, forever, printed(22, curl503)), fate{waived: 905 * sec}},
-		"a site that dies":     {guess.Untried, failsBetween(60*sec, forever, refused), fate{healthy: 5 * sec, withdrawn: 65 * sec, replaced: 65 * sec}},
-		"a bad release":        {guess.Proved, failsBetween(0, forever, printed(22, curl500)), fate{withdrawn: 90 * sec, replaced: 90 * sec}},
+		"the first worker":     {facts.ProbeUntried, worker, fate{waived: 90 * sec}},
+		"a later worker":       {facts.ProbeWaived, worker, fate{waived: 5 * sec}},
+		"a missing program":    {facts.ProbeUntried, failsBetween(0, forever, printed(127, "")), fate{waived: 10 * sec}},
+		"a slow site":          {facts.ProbeUntried, failsBetween(0, 90*sec, refused), fate{healthy: 90 * sec}},
+		"a slower site":        {facts.ProbeUntried, failsBetween(0, 200*sec, refused), fate{waived: 90 * sec, healthy: 200 * sec}},
+		"a site that warms up": {facts.ProbeUntried, failsBetween(0, 200*sec, printed(22, curl503)), fate{healthy: 200 * sec}},
+		"endless 503":          {facts.ProbeUntried, failsBetween(0, forever, printed(22, curl503)), fate{waived: 905 * sec}},
+		"a site that dies":     {facts.ProbeUntried, failsBetween(60*sec, forever, refused), fate{healthy: 5 * sec, withdrawn: 65 * sec, replaced: 65 * sec}},
+		"a bad release":        {facts.ProbeProved, failsBetween(0, forever, printed(22, curl500)), fate{withdrawn: 90 * sec, replaced: 90 * sec}},
 	} {
 		guesses := dataGuesses
 		guesses.Probe = c.fit
@@ -37,7 +37,7 @@ func TestImageProbeIsWaived(t *testing.T) {
 
 func TestWaiverEndsWhenAnotherTaskPasses(t *testing.T) {
 	guesses, r := dataGuesses, printed(7, "")
-	guesses.Probe, r.Start, r.End = guess.Proved, time.Unix(100, 0), time.Unix(100, 0)
+	guesses.Probe, r.Start, r.End = facts.ProbeProved, time.Unix(100, 0), time.Unix(100, 0)
 	h := Fold(Health{Waived: true}, withData(t, "curl localhost", guesses), time.Unix(0, 0), r)
 	if h.Waived || !h.Withdrawn || h.ReplaceReason != "" || h.StartBound.IsZero() {
 		t.Errorf("it is not withdrawn for the rest of its start: %+v", h)

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/model/preset"
 	"satld/internal/model/restart"
 
 	"github.com/moby/swarmkit/v2/api"
+	"satld/internal/model/facts"
 )
 
 // labels returns a change that sets labels of the service, given as names and values.
@@ -134,15 +134,15 @@ func TestPresetBackoffIsForFailures(t *testing.T) {
 		script func(*api.Task) script
 		slowed bool
 	}{
-		"worker":                {preset.MaxDelay, completesAfter(20 * time.Second), false},
-		"crashes":               {preset.MaxDelay, failsAfter(8 * time.Second), true},
-		"crashes after a while": {preset.MaxDelay, failsAfter(20 * time.Second), false},
-		"quick worker":          {preset.MaxDelay, completesAfter(8 * time.Second), false},
+		"worker":                {facts.MaxDelay.String(), completesAfter(20 * time.Second), false},
+		"crashes":               {facts.MaxDelay.String(), failsAfter(8 * time.Second), true},
+		"crashes after a while": {facts.MaxDelay.String(), failsAfter(20 * time.Second), false},
+		"quick worker":          {facts.MaxDelay.String(), completesAfter(8 * time.Second), false},
 		"the user's max-delay":  {"", completesAfter(20 * time.Second), true},
 	} {
 		simulate(t, 1, func(s *sim) {
 			s.setScript(c.script)
-			s.create(simSpec(1, labels(LabelMaxDelay, "1m", preset.LabelFilled, c.filled)))
+			s.create(simSpec(1, labels(LabelMaxDelay, "1m", facts.LabelFilled, c.filled)))
 			took := s.await(time.Hour, "ten runs", func() bool { return s.watch.made(1) > 10 })
 			if slowed := took > 10*23*time.Second; slowed != c.slowed {
 				t.Errorf("%s: ten runs took %v", name, took)

@@ -7,16 +7,16 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/model/condition"
-	"satld/internal/model/guess"
+	"satld/internal/model/facts"
 )
 
 // This file tells tasks whether the probe that the preset has taken from their image has ever passed in their service.
 // Each task carries the answer, so it outlasts the one that has passed.
 
 // findProbeFit returns the most that any task knows about that probe.
-func (s *snapshot) findProbeFit() (fit guess.Fit) {
+func (s *snapshot) findProbeFit() (fit facts.Fit) {
 	for _, t := range s.Tasks {
-		if fit = max(fit, guess.FitIn(t.ServiceAnnotations.Labels), reportedFit(t)); fit == guess.Proved {
+		if fit = max(fit, facts.FitIn(t.ServiceAnnotations.Labels), reportedFit(t)); fit == facts.ProbeProved {
 			break
 		}
 	}
@@ -24,25 +24,25 @@ func (s *snapshot) findProbeFit() (fit guess.Fit) {
 }
 
 // reportedFit returns what the status of a task says about the probe of its image.
-func reportedFit(t *api.Task) guess.Fit {
+func reportedFit(t *api.Task) facts.Fit {
 	container := t.Spec.GetContainer()
 	if container == nil || !(healthcheck.Spec{Labels: container.Labels}).Inherits() {
-		return guess.Chosen
+		return facts.ProbeChosen
 	}
 	c := condition.Of(t)
 	if t.Status.State == api.TaskStateCompleted && c.Health == condition.Pending {
-		return guess.Waived // a worker may never run for as long as the wait takes
+		return facts.ProbeWaived // a worker may never run for as long as the wait takes
 	}
 	if t.Status.State != api.TaskStateRunning || !condition.In(&t.Status) {
-		return guess.Untried
+		return facts.ProbeUntried
 	}
 	switch {
 	case c.Waived:
-		return guess.Waived
+		return facts.ProbeWaived
 	case c.Unprobed, c.Stop != condition.Live, c.Health == condition.Pending: // only a live task reports Unprobed
-		return guess.Untried
+		return facts.ProbeUntried
 	}
-	return guess.Proved
+	return facts.ProbeProved
 }
 
 // shareProbeFit passes what is known about the probe to the live tasks that know less.
@@ -50,7 +50,7 @@ func (s *snapshot) shareProbeFit() (changes []Change) {
 	for _, sl := range s.slots {
 		for _, t := range sl.live() {
 			labels := t.ServiceAnnotations.Labels
-			if !guess.FitIn(labels).Optional() || !s.probeFit().Overrules(labels) {
+			if !facts.FitIn(labels).Optional() || !s.probeFit().Overrules(labels) {
 				continue
 			}
 			informed := t.Copy()

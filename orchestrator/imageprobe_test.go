@@ -10,21 +10,20 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/model/condition"
-	"satld/internal/model/guess"
-	"satld/internal/model/preset"
+	"satld/internal/model/facts"
 )
 
 func TestTasksLearnWhetherTheImageProbeFits(t *testing.T) {
-	for reported, want := range map[*condition.Condition]guess.Fit{
-		{}:                          guess.Proved,
-		{Health: condition.Failing}: guess.Proved,
-		{Waived: true}:              guess.Waived,
-		{Unprobed: true}:            guess.Untried,
-		{Stop: condition.Draining}:  guess.Untried,
-		{Health: condition.Pending}: guess.Untried,
+	for reported, want := range map[*condition.Condition]facts.Fit{
+		{}:                          facts.ProbeProved,
+		{Health: condition.Failing}: facts.ProbeProved,
+		{Waived: true}:              facts.ProbeWaived,
+		{Unprobed: true}:            facts.ProbeUntried,
+		{Stop: condition.Draining}:  facts.ProbeUntried,
+		{Health: condition.Pending}: facts.ProbeUntried,
 	} {
 		v := View{Service: serviceOf(2), Nodes: upNodes("n1")}
-		v.Service.Spec.Annotations.Labels = map[string]string{preset.LabelFilled: preset.Inherit}
+		v.Service.Spec.Annotations.Labels = map[string]string{facts.LabelFilled: facts.Inherit.String()}
 		v.Service.Spec.Task.Runtime = &api.TaskSpec_Container{Container: &api.ContainerSpec{Labels: map[string]string{healthcheck.LabelInherit: "auto"}}}
 		v.Tasks = []*api.Task{taskAt(1, "n1", api.TaskStateRunning, time.Hour), taskAt(2, "n1", api.TaskStateStarting, time.Second)}
 		for _, task := range v.Tasks {
@@ -40,18 +39,18 @@ func TestTasksLearnWhetherTheImageProbeFits(t *testing.T) {
 		}
 		v.Tasks = v.Tasks[1:] // the knowledge outlasts the task that has reported it
 		for _, task := range []*api.Task{v.Tasks[0], newSnapshot(v, epoch).newTask(slotKey{number: 1})} {
-			if got := guess.FitIn(task.ServiceAnnotations.Labels); got != want {
+			if got := facts.FitIn(task.ServiceAnnotations.Labels); got != want {
 				t.Errorf("%+v: slot %d has the fit %d, want %d", reported, task.Slot, got, want)
 			}
 		}
-		if labels := v.Service.Spec.Annotations.Labels; labels[preset.LabelFilled] != preset.Inherit {
+		if labels := v.Service.Spec.Annotations.Labels; labels[facts.LabelFilled] != facts.Inherit.String() {
 			t.Errorf("%+v: the spec has changed: %v", reported, labels)
 		}
 	}
 }
 
 func TestExitWithoutAPass(t *testing.T) {
-	for state, want := range map[api.TaskState]guess.Fit{api.TaskStateCompleted: guess.Waived, api.TaskStateFailed: guess.Untried} {
+	for state, want := range map[api.TaskState]facts.Fit{api.TaskStateCompleted: facts.ProbeWaived, api.TaskStateFailed: facts.ProbeUntried} {
 		task := taskAt(1, "n1", state, time.Minute)
 		task.Spec.Runtime = &api.TaskSpec_Container{Container: &api.ContainerSpec{Labels: map[string]string{healthcheck.LabelInherit: "auto"}}}
 		condition.Condition{Health: condition.Pending, Stop: condition.Ended}.Put(&task.Status)

@@ -9,8 +9,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/condition"
+	"satld/internal/model/facts"
 	"satld/internal/model/liveness"
-	"satld/internal/model/stopmark"
 	"satld/internal/model/traits"
 	"satld/internal/util/loop"
 	"satld/swarmspec"
@@ -215,7 +215,7 @@ func (s *snapshot) mayGoLast(t *api.Task) bool {
 }
 
 // stopped reports whether the user wants no task to run. Constraints that merely fit no node may be a mistake.
-func (s *snapshot) stopped() bool { return stopmark.Stopped(&s.Service.Spec) }
+func (s *snapshot) stopped() bool { return facts.Stopped(&s.Service.Spec) }
 
 // breaksConstraints reports whether the constraints require a task to leave its node.
 func (s *snapshot) breaksConstraints(t *api.Task) bool {

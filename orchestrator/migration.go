@@ -9,7 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/model/depends"
+	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
 	"satld/internal/model/restart"
 	"satld/internal/model/revision"
@@ -34,11 +34,11 @@ func (v View) migrates() bool {
 	if !mayMigrate(&v.Service.Spec) {
 		return false
 	}
-	return depends.IsMigration(v.Service.Spec.Annotations.Labels) || slices.ContainsFunc(v.Tasks, runsMigration)
+	return facts.IsMigration(v.Service.Spec.Annotations.Labels) || slices.ContainsFunc(v.Tasks, runsMigration)
 }
 
 func runsMigration(t *api.Task) bool {
-	return occupies(t) && depends.IsMigration(t.ServiceAnnotations.Labels)
+	return occupies(t) && facts.IsMigration(t.ServiceAnnotations.Labels)
 }
 
 // mustFinish reports whether a task is a running attempt of a migration, which other planners leave alone.
@@ -57,7 +57,7 @@ func (s *snapshot) isAttempt(t *api.Task) bool {
 
 // beganAsMigration reports whether an old task is meant to end. The service may have been a server until now.
 func (s *snapshot) beganAsMigration(t *api.Task) bool {
-	if depends.IsMigration(t.ServiceAnnotations.Labels) {
+	if facts.IsMigration(t.ServiceAnnotations.Labels) {
 		return true
 	}
 	version := s.specVersionOf(t)

@@ -19,7 +19,7 @@ import (
 // migrationTime is longer than the deadlines of rollouts and drains.
 const migrationTime = PrepareLimit + 3*time.Minute
 
-var markMigration = labels(depends.LabelCompose, depends.AsMigration(""))
+var markMigration = labels(depends.LabelCompose, ".:service_completed_successfully:false")
 
 func unmarkMigration(spec *api.ServiceSpec) { delete(spec.Annotations.Labels, depends.LabelCompose) }
 

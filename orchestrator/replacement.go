@@ -9,7 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/condition"
-	"satld/internal/model/preset"
+	"satld/internal/model/facts"
 	"satld/internal/model/taskstate"
 	"satld/internal/util/loop"
 )
@@ -93,7 +93,7 @@ func (r replacement) placingStep() (step, time.Time) {
 	if lacksPort || lacksRoom(r.next) && !r.overlaps() {
 		return stepShareRoom, time.Time{}
 	}
-	if !lacksRoom(r.next) || !r.presetChose(preset.UpdateOrder) {
+	if !lacksRoom(r.next) || !r.presetChose(facts.UpdateOrder) {
 		return stepPlace, time.Time{}
 	}
 	freesRoom := slices.ContainsFunc(r.slots, func(sl *slot) bool { return len(sl.stopping) > 0 })

@@ -14,6 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/condition"
+	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
@@ -40,7 +41,7 @@ func withChosenOrder(spec *api.ServiceSpec) { spec.Update.Order = api.UpdateConf
 
 func withPresetOrder(spec *api.ServiceSpec) {
 	withChosenOrder(spec)
-	spec.Annotations.Labels[preset.LabelFilled] = preset.UpdateOrder
+	spec.Annotations.Labels[facts.LabelFilled] = facts.UpdateOrder.String()
 }
 
 func withNodePort(spec *api.ServiceSpec) {

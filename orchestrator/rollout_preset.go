@@ -10,7 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api/defaults"
 
 	"satld/internal/model/condition"
-	"satld/internal/model/preset"
+	"satld/internal/model/facts"
 	"satld/internal/model/restart"
 	"satld/internal/model/traits"
 	"satld/internal/util/loop"
@@ -19,8 +19,8 @@ import (
 // This file has what the preset changes about the outcome of a rollout. See docs/reference/health/rollouts.md, "With the preset".
 
 // presetChose reports whether a setting of the service is the preset's, and not the user's.
-func (s *snapshot) presetChose(name string) bool {
-	return preset.Filled(s.Service.Spec.Annotations.Labels, name)
+func (s *snapshot) presetChose(setting facts.Settings) bool {
+	return facts.Filled(s.Service.Spec.Annotations.Labels).Has(setting)
 }
 
 // updating reports whether an update is under way, and not a rollback.
@@ -106,7 +106,7 @@ func (s *snapshot) provenByExit(p *progress) bool {
 // guardsData reports whether a failure of a task would cause a rollback that the user has not asked for, although
 // the task may have upgraded its data.
 func (s *snapshot) guardsData(t *api.Task) bool {
-	if !s.updating() || !s.presetChose(preset.FailureAction) {
+	if !s.updating() || !s.presetChose(facts.FailureAction) {
 		return false
 	}
 	d := traits.OfService(&s.Service.Spec, t)

@@ -4,7 +4,6 @@ package orchestrator
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/condition"
+	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 	"satld/internal/model/restart"
 )
@@ -24,8 +24,8 @@ const (
 
 // presetSpec returns a spec as the preset fills it in, with further changes, which may be nil.
 func presetSpec(replicas uint64, changes ...func(*api.ServiceSpec)) api.ServiceSpec {
-	filled := strings.Join([]string{preset.MaxDelay, preset.UpdateOrder, preset.FailureAction}, ",")
-	spec := simSpec(replicas, labels(preset.Label, preset.Production, preset.LabelFilled, filled, LabelMaxDelay, "1m"))
+	filled := (facts.MaxDelay | facts.UpdateOrder | facts.FailureAction).String()
+	spec := simSpec(replicas, labels(preset.Label, preset.Production, facts.LabelFilled, filled, LabelMaxDelay, "1m"))
 	spec.Update.Order, spec.Update.FailureAction = api.UpdateConfig_START_FIRST, api.UpdateConfig_ROLLBACK
 	spec.Update.Monitor = gogotypes.DurationProto(15 * time.Second)
 	for _, change := range changes {
@@ -115,7 +115,7 @@ func TestEarlierTasksStayWatched(t *testing.T) {
 		want    api.UpdateStatus_UpdateState
 	}{
 		"crash":              {nil, reports{crash}, updateRollsBack},
-		"without the preset": {labels(preset.Label, preset.None, preset.LabelFilled, ""), reports{crash}, updateCompletes},
+		"without the preset": {labels(preset.Label, preset.None, facts.LabelFilled, ""), reports{crash}, updateCompletes},
 		"with data":          {withData, reports{crash}, updateCompletes},
 		"unhealthy":          {nil, reports{{Health: condition.Replaceable}, {Cause: condition.Unhealthy}}, updateRollsBack},
 		"stalls briefly":     {nil, reports{{Health: condition.Replaceable}, {}}, updateCompletes},
@@ -163,7 +163,7 @@ func TestOneCrashDowngradesNoData(t *testing.T) {
 		"out of memory":           {nil, reports{{Cause: condition.OutOfMemory}}, updateCompletes},
 		"twice":                   {nil, reports{crash, crash}, updateRollsBack},
 		"unhealthy":               {nil, reports{{Cause: condition.Unhealthy}}, updateRollsBack},
-		"the user's rollback":     {labels(preset.LabelFilled, ""), reports{crash}, updateRollsBack},
+		"the user's rollback":     {labels(facts.LabelFilled, ""), reports{crash}, updateRollsBack},
 		"read-only":               {readOnly, reports{crash}, updateRollsBack},
 		"never restarted":         {neverRestarted, reports{crash}, api.UpdateStatus_PAUSED},
 		"once without a leader":   {nil, reports{{Restarts: restart.Tally{Count: 1, InRow: 1}}}, updateCompletes},

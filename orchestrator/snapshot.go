@@ -13,7 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/constraint"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 
-	"satld/internal/model/guess"
+	"satld/internal/model/facts"
 	"satld/internal/model/replica"
 	"satld/internal/model/taskstate"
 )
@@ -40,7 +40,7 @@ type snapshot struct {
 	// servingTasks is findServingTasks, computed in the same way.
 	servingTasks func() ([]*api.Task, standing)
 	// probeFit is findProbeFit, likewise.
-	probeFit func() guess.Fit
+	probeFit func() facts.Fit
 	// quorum is findQuorum, likewise.
 	quorum func() quorum
 }
@@ -242,7 +242,7 @@ func (s *snapshot) newTask(key slotKey) *api.Task {
 func (s *snapshot) taskOf(service *api.Service, key slotKey) *api.Task {
 	t := swarm.NewTask(s.Cluster, service, key.number, key.node)
 	t.Status.Timestamp, t.ServiceAnnotations.Labels = timestamp(s.now), s.withDefaults(t.ServiceAnnotations.Labels)
-	if labels := t.ServiceAnnotations.Labels; guess.FitIn(labels).Optional() {
+	if labels := t.ServiceAnnotations.Labels; facts.FitIn(labels).Optional() {
 		t.ServiceAnnotations.Labels = s.probeFit().Put(labels)
 	}
 	t.DesiredState = api.TaskStateReady

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/depends"
+	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
 	"satld/internal/model/restart"
 	"satld/internal/model/revision"
@@ -76,7 +77,7 @@ func awaits(service *api.Service, own []*api.Task, node func(id string) *api.Nod
 			jobs[name] = runOf(other, tasks)
 			ready = jobs[name].complete && !jobs[name].givenUpFor(service)
 			ready = ready || jobs[name].failed() && migratedEarlier(service, other, tasks)
-		case !managed(service), depends.IsMigration(labels), endsByDesign(service, own):
+		case !managed(service), facts.IsMigration(labels), endsByDesign(service, own):
 			ready = healthy(other, outlasting(other, lasting(tasks, node), node))
 		default:
 			ready = healthy(other, lasting(tasks, node))

@@ -6,10 +6,11 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/condition"
+	"satld/internal/model/facts"
 	"satld/internal/model/restart"
 )
 
-// This file has the rules for a Compose service without the key restart. See unstated.Window.
+// This file has the rules for a Compose service without the key restart. See facts.BriefRun.
 
 // restartsAfterEnd reports whether a policy replaces a task that has ended. It does not look at the budget.
 func restartsAfterEnd(p restart.Policy, t *api.Task) bool {
@@ -20,7 +21,7 @@ func restartsAfterEnd(p restart.Policy, t *api.Task) bool {
 // meant to prevent an outage. The new version may fail to stay in the foreground, so its end fails that update.
 func (s *snapshot) endsServer(sl *slot, t *api.Task) bool {
 	guarded := s.rollout.config.action == api.UpdateConfig_ROLLBACK || s.rollout.config.startFirst
-	if !guarded || !restart.Unstated(&t.Spec) {
+	if !guarded || !facts.MayComplete(&t.Spec) {
 		return false
 	}
 	old := firstOf(sl.live(), s.isOutdated)
@@ -36,9 +37,9 @@ func (s *snapshot) endsServer(sl *slot, t *api.Task) bool {
 // keepsPolicy reports whether a task need not be replaced for the restart policy of a spec.
 func keepsPolicy(t *api.Task, spec *api.TaskSpec) bool {
 	if t.Status.State != api.TaskStateCompleted {
-		return restart.Unstated(&t.Spec) && spec.Restart == nil // an earlier client has deployed the same file
+		return facts.MayComplete(&t.Spec) && spec.Restart == nil // an earlier client has deployed the same file
 	}
 	// A file has begun or ceased to wait for its completion.
-	unstated := restart.Unstated(&t.Spec) || restart.Unstated(spec)
+	unstated := facts.MayComplete(&t.Spec) || facts.MayComplete(spec)
 	return unstated && !RestartsCompleted(t) && !restart.Always(spec)
 }

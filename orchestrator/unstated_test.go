@@ -10,11 +10,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/condition"
-	"satld/internal/model/restart/unstated"
 )
 
 func withoutRestartKey(spec *api.ServiceSpec) {
-	spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnFailure, Window: gogotypes.DurationProto(unstated.Window)}
+	spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnFailure, Window: gogotypes.DurationProto(time.Minute + time.Millisecond)}
 }
 
 func TestServiceWithoutRestartCompletes(t *testing.T) {

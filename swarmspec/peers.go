@@ -7,7 +7,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/model/preset"
+	"satld/internal/model/facts"
 	"satld/internal/model/software"
 )
 
@@ -16,7 +16,7 @@ import (
 func peerSoftware(spec *api.ServiceSpec) software.ID {
 	c, replicated := spec.Task.GetContainer(), spec.GetReplicated()
 	single := replicated != nil && replicated.Replicas <= 1
-	if c == nil || !single || !preset.Filled(spec.Annotations.Labels, preset.NameVIP) {
+	if c == nil || !single || !facts.Filled(spec.Annotations.Labels).Has(facts.NameVIP) {
 		return software.ID{}
 	}
 	return software.Of(c.Image, slices.Concat(c.Command, c.Args))

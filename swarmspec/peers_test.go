@@ -7,7 +7,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/model/preset"
+	"satld/internal/model/facts"
 	"satld/internal/model/software"
 )
 
@@ -18,7 +18,7 @@ func TestPeersBypassOnlyThePresetsVirtualIPOfOneReplica(t *testing.T) {
 		want     bool
 	}{{"eject,dns-vip", 1, true}, {"eject,dns-vip", 2, false}, {"eject", 1, false}} {
 		names := ServiceNames(&api.Service{Spec: api.ServiceSpec{
-			Annotations: api.Annotations{Labels: map[string]string{preset.LabelFilled: c.filled}},
+			Annotations: api.Annotations{Labels: map[string]string{facts.LabelFilled: c.filled}},
 			Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: c.replicas}},
 			Task:        api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: "nats"}}},
 		}}, nil)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/model/stopmark"
+	"satld/internal/model/facts"
 	"satld/internal/model/traits"
 	"satld/internal/store/records"
 	"satld/orchestrator"
@@ -59,7 +59,7 @@ func (p *volumePlacer) describe(t *api.Task) traits.Description {
 // stillWants reports whether a service goes on writing to data, which is then shared by design.
 func (p *volumePlacer) stillWants(serviceID string, data traits.Data) bool {
 	s := p.dirs.services[serviceID]
-	if s == nil || stopmark.Stopped(&s.Spec) {
+	if s == nil || facts.Stopped(&s.Spec) {
 		return false
 	}
 	return traits.OfService(&s.Spec).Writes(data)

@@ -9,7 +9,6 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/internal/volumestate"
-	"satld/internal/model/stopmark"
 )
 
 func TestHandover(t *testing.T) {
@@ -26,7 +25,7 @@ func TestHandover(t *testing.T) {
 		}, waits},
 		"global and stopped": {func(s *bindSite) {
 			s.db.Spec.Mode = &api.ServiceSpec_Global{Global: new(api.GlobalService)}
-			s.db.Spec.Task.Placement = &api.Placement{Constraints: stopmark.StopGlobal(nil)}
+			s.db.Spec.Task.Placement = &api.Placement{Constraints: []string{"node.id==stopped"}}
 		}, waits},
 		"global": {func(s *bindSite) {
 			s.db.Spec.Mode = &api.ServiceSpec_Global{Global: new(api.GlobalService)}

@@ -14,8 +14,8 @@ import (
 
 	"satld/cluster/internal/volumestate"
 	"satld/internal/model/diskspace"
+	"satld/internal/model/facts"
 	"satld/internal/model/oneoff"
-	"satld/internal/model/stopmark"
 	"satld/internal/model/taskstate"
 	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
@@ -165,7 +165,7 @@ func oneOffTask(s *api.Service, replica *api.Task, slot uint64) *api.Task {
 		Slot: slot, DesiredState: api.TaskStateRunning,
 	}
 	if p := t.Spec.Placement; p != nil { // a service is often stopped for such a command
-		p.Constraints = stopmark.StartGlobal(p.Constraints)
+		p.Constraints = facts.Constraints(p.Constraints)
 	}
 	if s.JobStatus != nil {
 		t.JobIteration = &s.JobStatus.JobIteration

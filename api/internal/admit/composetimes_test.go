@@ -7,6 +7,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
+	"satld/internal/model/facts"
 	"satld/internal/model/guess"
 	"satld/internal/model/preset"
 )
@@ -14,7 +15,7 @@ import (
 func TestComposeKeepsDockersTimes(t *testing.T) {
 	for _, cluster := range []string{"", preset.Production} {
 		spec := &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: "app"}}}
-		spec.Labels = map[string]string{preset.LabelFilled: preset.ComposeTimes}
+		spec.Labels = map[string]string{facts.LabelFilled: "compose-times"}
 		presetTarget{ServiceSpec: spec, cluster: map[string]string{preset.Label: cluster}}.apply()
 		if !guess.In(spec.Labels).Times {
 			t.Errorf("the cluster's preset is %q: labels %v", cluster, spec.Labels)

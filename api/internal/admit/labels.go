@@ -22,10 +22,10 @@ import (
 	"satld/healthcheck"
 	"satld/internal/host/platform"
 	"satld/internal/model/crontab"
+	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/preset"
-	"satld/internal/model/stopmark"
 	"satld/internal/model/taskopts"
 	"satld/internal/model/traits"
 	"satld/internal/model/volumeapi"
@@ -54,7 +54,7 @@ var serviceLabels = map[string]func(value string) string{
 	preset.Label:                        checkPreset,
 	taskopts.LabelIgnored:               checkedTogether,
 	volumeapi.LabelShared:               checkBoolean,
-	preset.LabelFilled:                  checkedTogether,
+	facts.LabelFilled:                   checkedTogether,
 	healthcheck.LabelNotReady:           checkBoolean,
 	allocator.LabelNameVIP:              checkBoolean,
 	healthcheck.LabelFailOpen:           checkBoolean,
@@ -299,7 +299,7 @@ func serviceLabelWarnings(spec *swarm.ServiceSpec) []string {
 	if why := unreadStatusFile(spec); why != "" {
 		warnings = append(warnings, fmt.Sprintf("the file of label %s is not read: %s", apps.LabelFile, why))
 	}
-	if neverDue(spec.Labels) {
+	if neverDue(spec) {
 		warnings = append(warnings, fmt.Sprintf("it will never run on schedule, because %q names no day that exists", spec.Labels[crontab.Label]))
 	}
 	for i, w := range warnings {
@@ -309,9 +309,9 @@ func serviceLabelWarnings(spec *swarm.ServiceSpec) []string {
 }
 
 // neverDue reports whether a job that is not stopped has a schedule that never starts it.
-func neverDue(labels map[string]string) bool {
-	schedule, err := crontab.Parse(labels[crontab.Label]) // checkSchedule reports the error
-	return err == nil && crontab.Never(schedule) && !stopmark.In(labels, nil)
+func neverDue(spec *swarm.ServiceSpec) bool {
+	schedule, err := crontab.Parse(spec.Labels[crontab.Label]) // checkSchedule reports the error
+	return err == nil && crontab.Never(schedule) && !facts.OfRequest(spec).Stopped
 }
 
 // unreadStatusFile returns why the status file that a service names has no effect, or "".

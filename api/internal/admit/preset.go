@@ -15,6 +15,7 @@ import (
 
 	"satld/cluster/objects"
 	"satld/healthcheck"
+	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 	"satld/internal/store/storepeek"
 )
@@ -71,7 +72,7 @@ func (t presetTarget) apply() (warnings []string) {
 	}
 	t.Labels = maps.Clone(t.Labels) // the other specs of a deploy see these
 	overlapped := startsFirst(t.UpdateConfig)
-	if !t.wanted() && t.Labels[preset.LabelFilled] == preset.ComposeTimes {
+	if !t.wanted() && facts.DockerTimes(t.Labels) {
 		return nil
 	}
 	t.removeFilled()
@@ -85,17 +86,17 @@ func (t presetTarget) apply() (warnings []string) {
 	if isJob(t.ServiceSpec) {
 		return nil
 	}
-	var filled []string
+	var filled facts.Settings
 	for _, d := range presetDefaults {
 		if d.ofTasks && !complete {
 			continue
 		}
 		if d.applies(t) && d.fill(t.ServiceSpec) {
-			filled = append(filled, d.name)
+			filled |= d.name
 		}
 	}
-	if len(filled) > 0 {
-		putLabel(&t.Labels, preset.LabelFilled, strings.Join(filled, ","))
+	if filled != 0 {
+		putLabel(&t.Labels, facts.LabelFilled, filled.String())
 	}
 	if complete {
 		c.Healthcheck, _ = healthcheck.TightenSpec(c.Healthcheck, c.Labels)
@@ -112,15 +113,15 @@ func (t presetTarget) apply() (warnings []string) {
 
 // removeFilled leaves the spec with only the user's own settings.
 func (t presetTarget) removeFilled() {
-	if t.Labels[preset.LabelFilled] == "" {
+	if t.Labels[facts.LabelFilled] == "" {
 		return
 	}
 	for _, d := range presetDefaults {
-		if preset.Filled(t.Labels, d.name) {
+		if facts.Filled(t.Labels).Has(d.name) {
 			d.remove(t.ServiceSpec)
 		}
 	}
-	delete(t.Labels, preset.LabelFilled)
+	delete(t.Labels, facts.LabelFilled)
 	if u := t.UpdateConfig; u != nil && *u == (swarm.UpdateConfig{Parallelism: 1}) {
 		t.UpdateConfig = nil
 	}

@@ -5,6 +5,7 @@ package admit
 import (
 	"encoding/json"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/docker/docker/daemon/cluster/convert"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 )
 
@@ -71,8 +73,8 @@ func TestPresetFillsWhatIsUnset(t *testing.T) {
 		service, shown := storeWithPreset(t, presetSpec(t, c.container, c.service), nil, production)
 		for want, names := range map[bool]string{true: c.has, false: c.lacks} {
 			for name := range strings.FieldsSeq(names) {
-				if preset.Filled(shown.Labels, name) != want {
-					t.Errorf("%s %s: filled %q; want %s: %t", c.container, c.service, shown.Labels[preset.LabelFilled], name, want)
+				if slices.Contains(strings.Split(shown.Labels[facts.LabelFilled], ","), name) != want {
+					t.Errorf("%s %s: filled %q; want %s: %t", c.container, c.service, shown.Labels[facts.LabelFilled], name, want)
 				}
 			}
 		}
@@ -89,7 +91,7 @@ func TestPresetFollowsUpdates(t *testing.T) {
 	shown.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeVolume, Source: "data", Target: "/data"}}
 	shown.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionNone}
 	service, shown = storeWithPreset(t, shown, service, nil)
-	if startsFirst(shown.UpdateConfig) || startsFirst(shown.RollbackConfig) || !preset.Filled(shown.Labels, preset.ReplaceAfter) {
+	if startsFirst(shown.UpdateConfig) || startsFirst(shown.RollbackConfig) || !facts.Filled(shown.Labels).Has(facts.ReplaceAfter) {
 		t.Errorf("with a volume: %v", &service.Spec)
 	}
 
@@ -120,7 +122,7 @@ func TestPresetOfClusterRestartsNothing(t *testing.T) {
 		t.Errorf("an update of something else: %v", &service.Spec)
 	}
 	shown.TaskTemplate.ContainerSpec.Image = "app:2"
-	if _, shown = storeWithPreset(t, shown, service, production); !preset.In(shown.Labels) || !preset.Filled(shown.Labels, "health-start-limit") {
+	if _, shown = storeWithPreset(t, shown, service, production); !preset.In(shown.Labels) || !facts.Filled(shown.Labels).Has(facts.StartLimit) {
 		t.Errorf("with a new image: %v", shown.Labels)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"satld/cluster/allocator"
 	"satld/healthcheck"
+	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 	"satld/internal/model/traits"
 	"satld/orchestrator"
@@ -20,32 +21,30 @@ const (
 
 	// presetMonitor is enough for two failed probes of a published service.
 	presetMonitor = 15 * time.Second
-
-	filledRollbackMonitor = "rollback-monitor"
 )
 
-// presetDefault is a setting that the preset fills in. Stored specs have the names, so these never change.
+// presetDefault is a setting that the preset fills in.
 type presetDefault struct {
-	name    string
+	name    facts.Settings
 	applies func(presetTarget) bool
 	setting
 }
 
 // presetDefaults is the table of docs/reference/health/preset.md.
 var presetDefaults = []presetDefault{
-	{"eject", clusterAllows(healthcheck.LabelEject), serviceLabel(healthcheck.LabelEject, "true")},
-	{preset.NameVIP, presetTarget.wantsVirtualIP, serviceLabel(allocator.LabelNameVIP, "true")},
-	{preset.MaxDelay, always, serviceLabel(orchestrator.LabelMaxDelay, "1m")},
-	{preset.UpdateOrder, presetTarget.mayOverlap, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).Order }, swarm.UpdateOrderStartFirst)},
-	{preset.FailureAction, always, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).FailureAction }, swarm.UpdateFailureActionRollback)},
-	{preset.UpdateMonitor, always, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.UpdateConfig).Monitor }, presetMonitor)},
-	{"rollback-order", presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.RollbackConfig).Order }, swarm.UpdateOrderStartFirst)},
-	{filledRollbackMonitor, presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.RollbackConfig).Monitor }, presetMonitor)},
-	{preset.Inherit, presetTarget.lacksProbe, probeLabel(healthcheck.LabelInherit, "auto")},
-	{preset.Recovery, presetTarget.recoversData, probeLabel(labelStartLimit, preset.RecoveryLimit)},
-	{preset.StartLimit, presetTarget.replacesByCount, probeLabel(labelStartLimit, "5m")},
-	{"ready-start-limit", presetTarget.hasOnlyReadiness, probeLabel(healthcheck.ReadyPrefix+"start-limit", "5m")},
-	{preset.ReplaceAfter, presetTarget.isSoleWithData, probeLabel(labelReplaceAfter, "5m")},
+	{facts.Eject, clusterAllows(healthcheck.LabelEject), serviceLabel(healthcheck.LabelEject, "true")},
+	{facts.NameVIP, presetTarget.wantsVirtualIP, serviceLabel(allocator.LabelNameVIP, "true")},
+	{facts.MaxDelay, always, serviceLabel(orchestrator.LabelMaxDelay, "1m")},
+	{facts.UpdateOrder, presetTarget.mayOverlap, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).Order }, swarm.UpdateOrderStartFirst)},
+	{facts.FailureAction, always, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).FailureAction }, swarm.UpdateFailureActionRollback)},
+	{facts.UpdateMonitor, always, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.UpdateConfig).Monitor }, presetMonitor)},
+	{facts.RollbackOrder, presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.RollbackConfig).Order }, swarm.UpdateOrderStartFirst)},
+	{facts.RollbackMonitor, presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.RollbackConfig).Monitor }, presetMonitor)},
+	{facts.Inherit, presetTarget.lacksProbe, probeLabel(healthcheck.LabelInherit, "auto")},
+	{facts.Recovery, presetTarget.recoversData, probeLabel(labelStartLimit, preset.RecoveryLimit)},
+	{facts.StartLimit, presetTarget.replacesByCount, probeLabel(labelStartLimit, "5m")},
+	{facts.ReadyStartLimit, presetTarget.hasOnlyReadiness, probeLabel(healthcheck.ReadyPrefix+"start-limit", "5m")},
+	{facts.ReplaceAfter, presetTarget.isSoleWithData, probeLabel(labelReplaceAfter, "5m")},
 }
 
 // setting is one value in a spec.
@@ -170,7 +169,7 @@ func (t presetTarget) isSoleWithData() bool {
 		return false
 	}
 	if t.hadPreset() && t.keepsMounts() { // scaling must not replace tasks
-		return preset.Filled(t.current.Spec.Annotations.Labels, preset.ReplaceAfter)
+		return facts.Filled(t.current.Spec.Annotations.Labels).Has(facts.ReplaceAfter)
 	}
 	r := t.Mode.Replicated
 	return r == nil || r.Replicas == nil || *r.Replicas <= 1

@@ -12,7 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api/defaults"
 
 	"satld/healthcheck"
-	"satld/internal/model/preset"
+	"satld/internal/model/facts"
 	"satld/internal/model/traits"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -32,10 +32,10 @@ func specWarnings(spec *swarm.ServiceSpec, probe healthcheck.Policy) []string {
 		}
 	}
 	if probe.Probed {
-		if !preset.Filled(spec.Labels, preset.UpdateMonitor) {
+		if !facts.Filled(spec.Labels).Has(facts.UpdateMonitor) {
 			note(monitorWarning(spec.Name, "update", spec.UpdateConfig, probe.Settings))
 		}
-		if !preset.Filled(spec.Labels, filledRollbackMonitor) {
+		if !facts.Filled(spec.Labels).Has(facts.RollbackMonitor) {
 			note(monitorWarning(spec.Name, "rollback", spec.RollbackConfig, probe.Settings))
 		}
 		note(startWarning(spec, probe.Settings))

@@ -12,7 +12,7 @@ import (
 	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/internal/model/condition"
-	"satld/internal/model/stopmark"
+	"satld/internal/model/facts"
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
 )
@@ -48,7 +48,7 @@ func (in *Input) lookAtOthers(tx store.ReadTx, known map[string]bool) {
 			continue
 		}
 		switch other := storepeek.ServiceNamed(tx, full); {
-		case stopmark.Stopped(&other.Spec): // not coming, although it can have a rollout, which is held for ever
+		case facts.Stopped(&other.Spec): // not coming, although it can have a rollout, which is held for ever
 			in.Stopped = append(in.Stopped, name)
 		case isAwaited[name] && in.isComing(tx, other, known):
 			in.Coming = append(in.Coming, name)

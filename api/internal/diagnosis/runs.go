@@ -10,7 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
-	"satld/internal/model/depends"
+	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
@@ -98,7 +98,7 @@ func (in Input) runningJob(t *api.Task) trouble {
 
 // isAttempt reports whether a task belongs to a job, or to the migration of a Compose project.
 func isAttempt(t *api.Task) bool {
-	return t.JobIteration != nil || depends.IsMigration(t.ServiceAnnotations.Labels)
+	return t.JobIteration != nil || facts.IsMigration(t.ServiceAnnotations.Labels)
 }
 
 // earlierRun returns a task of an earlier run that a job's task waits for, or nil.

@@ -7,15 +7,15 @@ import (
 
 	"satld/api/satl"
 	"satld/internal/model/crontab"
+	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
-	"satld/internal/model/stopmark"
 	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
 
 // followsSchedule reports whether the service is a cron job that the user has not stopped.
 func (in Input) followsSchedule() bool {
-	return jobrun.Scheduled(&in.Service.Spec) && !stopmark.Stopped(&in.Service.Spec)
+	return jobrun.Scheduled(&in.Service.Spec) && !facts.Stopped(&in.Service.Spec)
 }
 
 // nextRun returns satl.Diagnosis.NextRun.

@@ -15,8 +15,8 @@ import (
 	"satld/cluster/objects"
 	"satld/healthcheck"
 	"satld/internal/model/condition"
+	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
-	"satld/internal/model/stopmark"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/orchestrator"
@@ -196,7 +196,7 @@ func (in Input) lacksTasks(slots []slot, completed uint64) bool {
 	case *api.ServiceSpec_ReplicatedJob:
 		return uint64(len(slots)) == completed && completed < mode.ReplicatedJob.TotalCompletions
 	case *api.ServiceSpec_Global:
-		if stopmark.Stopped(&in.Service.Spec) {
+		if facts.Stopped(&in.Service.Spec) {
 			return false
 		}
 	}

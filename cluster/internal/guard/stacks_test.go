@@ -18,7 +18,6 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/stacks"
-	"satld/internal/model/stopmark"
 	"satld/internal/store/limits"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator"
@@ -323,7 +322,7 @@ func TestNoRollbackReturnsToAStop(t *testing.T) {
 	web.Task.Placement = &api.Placement{}
 	s.must(s.send(stacks.Step{}, []*api.ServiceSpec{web}))
 	s.settle()
-	web.Task.Placement.Constraints = stopmark.StopGlobal(nil)
+	web.Task.Placement.Constraints = []string{"node.id==stopped"}
 	s.updateEach(0, web)
 	s.expect("web:2 worker:1", "2 completed")
 	s.deploy(stacks.Step{}, "web:3")

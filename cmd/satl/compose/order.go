@@ -13,6 +13,7 @@ import (
 	stacktypes "github.com/docker/cli/cli/compose/types"
 
 	"satld/internal/model/depends"
+	"satld/internal/model/facts"
 )
 
 // Stage is a group of services that are deployed together. The daemon's start order cannot wait for the end of a
@@ -107,7 +108,10 @@ func runOnce(s types.ServiceConfig) types.ServiceConfig {
 	s.Deploy.UpdateConfig = cmp.Or(s.Deploy.UpdateConfig, &types.UpdateConfig{})
 	action := &s.Deploy.UpdateConfig.FailureAction
 	if *action = cmp.Or(*action, "continue"); *action == "continue" { // a rollback would run the old version
-		s.Deploy.Labels = s.Deploy.Labels.Add(depends.LabelCompose, depends.AsMigration(s.Deploy.Labels[depends.LabelCompose]))
+		if s.Deploy.Labels == nil {
+			s.Deploy.Labels = types.Labels{}
+		}
+		facts.MarkMigration(s.Deploy.Labels)
 	}
 	return s
 }

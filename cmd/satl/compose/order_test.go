@@ -32,8 +32,8 @@ func TestDependenciesWhateverIsSelected(t *testing.T) {
 	want := map[string]string{
 		"web": "cache:service_started:true,db:service_healthy:true,migrate:service_completed_successfully:false," +
 			"tool:service_completed_successfully:false:optional",
-		"migrate": depends.AsMigration("db:service_started:false"),
-		"seed":    depends.AsMigration(""),
+		"migrate": ".:service_completed_successfully:false,db:service_started:false",
+		"seed":    ".:service_completed_successfully:false",
 		"tool":    "seed:service_completed_successfully:false",
 	}
 	first := map[string]stacktypes.ServiceConfig{}

@@ -6,7 +6,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/model/restart/unstated"
+	"satld/internal/model/facts"
 )
 
 // allowEnd lets a service complete if the file neither asks for restarts nor describes a server.
@@ -18,7 +18,7 @@ func (p *Project) allowEnd(s types.ServiceConfig, spec *swarm.ServiceSpec) {
 	if stated || isJob(s) || isServer(s) {
 		return
 	}
-	spec.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionOnFailure, Window: new(unstated.Window)}
+	facts.MarkMayComplete(spec)
 }
 
 // isServer reports whether the file gives a service a port or a probe.

@@ -13,6 +13,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"satld/internal/model/depends"
+	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 )
 
@@ -31,7 +32,7 @@ func allowStart(spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec) {
 	if spec.Labels == nil {
 		spec.Labels = map[string]string{}
 	}
-	spec.Labels[preset.LabelFilled] = preset.ComposeTimes
+	facts.MarkDockerTimes(spec.Labels)
 	if hc.StartPeriod != 0 || deployed == nil || deployed.Healthcheck == nil {
 		return
 	}

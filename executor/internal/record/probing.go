@@ -7,6 +7,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/image"
+	"satld/internal/model/facts"
 	"satld/internal/model/guess"
 	"satld/swarmspec"
 )
@@ -60,7 +61,7 @@ func (r Record) OwesPass() bool { return !r.Phase.Passed() && !r.Guesses.Probe.O
 
 // NameProbe adds to the reason of a verdict that its probe is the image's, if it is.
 func (r Record) NameProbe(reason string) string {
-	if reason == "" || !r.ImageProbe && r.Guesses.Probe == guess.Chosen {
+	if reason == "" || !r.ImageProbe && r.Guesses.Probe == facts.ProbeChosen {
 		return reason
 	}
 	return reason + " (the image's HEALTHCHECK)"

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"satld/internal/model/condition"
+	"satld/internal/model/facts"
 	"satld/internal/model/guess"
 )
 
@@ -28,7 +29,7 @@ func TestUnconfirmed(t *testing.T) {
 }
 
 func TestOwesPass(t *testing.T) {
-	for fit, owes := range map[guess.Fit]bool{guess.Chosen: true, guess.Proved: true, guess.Untried: false, guess.Waived: false} {
+	for fit, owes := range map[facts.Fit]bool{facts.ProbeChosen: true, facts.ProbeProved: true, facts.ProbeUntried: false, facts.ProbeWaived: false} {
 		r := Record{Phase: PhaseStarting, Guesses: guess.Set{Probe: fit}}
 		if r.OwesPass() != owes {
 			t.Errorf("fit %d: a starting run owes a pass: %t", fit, !owes)

@@ -9,6 +9,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/facts"
 	"satld/internal/model/restart"
 	"satld/internal/model/traits"
 	"satld/internal/util/loop"
@@ -121,7 +122,7 @@ const electionTime = 3 * time.Second
 type alone struct {
 	Policy    *restart.Policy // nil if the node must not restart it
 	HasFiles  bool            // secrets or configs, which a new daemon lacks until a manager sends them
-	Unstated  bool            `json:",omitempty"` // see restart.Unstated
+	Unstated  bool            `json:",omitempty"` // see facts.Record.MayComplete
 	Inherited restart.Tally   // from its predecessors
 	Own       restart.Tally   // its restarts by this node, which the leader adds to that
 	Next      restart.Tally   // Own, once the restart has happened that it waits for
@@ -132,7 +133,7 @@ type alone struct {
 func (a *alone) Assign(t *api.Task) {
 	spec := t.Spec.GetContainer()
 	a.Policy, a.HasFiles, a.Inherited = nil, len(spec.Secrets)+len(spec.Configs) > 0, restart.TallyOf(t.Annotations.Labels)
-	a.Unstated = restart.Unstated(&t.Spec)
+	a.Unstated = facts.MayComplete(&t.Spec)
 	if t.JobIteration == nil && t.DesiredState <= api.TaskStateRunning && !traits.OfTask(t).Roams() {
 		a.Policy = new(restart.PolicyOf(t))
 	}
@@ -141,7 +142,7 @@ func (a *alone) Assign(t *api.Task) {
 // PlanAlone decides whether the policy and the budget of a task that fails now allow a restart, and records when.
 func (r *Record) PlanAlone(now time.Time) bool {
 	p, own := r.Alone.Policy, r.Alone.Own
-	if p == nil || r.Discarded || !p.After(r.ranUntil(now)).Allows(!r.Failed()) {
+	if p == nil || r.Discarded || !r.Alone.restartsAfter(r.ranUntil(now), !r.Failed()) {
 		return false
 	}
 	delay := p.Delay
@@ -157,6 +158,13 @@ func (r *Record) PlanAlone(now time.Time) bool {
 	}
 	r.Alone.Next, r.RestartAt, r.RestartDelay = own, now.Add(max(delay, electionTime)), 0
 	return true
+}
+
+// restartsAfter reports whether the policy restarts a task that has run for some time.
+func (a alone) restartsAfter(ran time.Duration, completed bool) bool {
+	p := *a.Policy
+	p.MayComplete = a.Unstated // the policy in a record of release 0.6.0 lacks it
+	return p.After(ran).Allows(completed)
 }
 
 // ranUntil returns the length of the last run. It is never 0, which would mean that it is unknown.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 	"satld/internal/model/traits"
 )
@@ -22,16 +23,16 @@ func TestOrderWithoutClients(t *testing.T) {
 		tasks    []*api.Task
 		want     traits.Order
 	}{
-		"bot":                  {1, preset.UpdateOrder, []*api.Task{bot}, traits.StopFirst},
-		"bot with a successor": {1, preset.UpdateOrder, []*api.Task{{}, bot}, traits.StopFirst},
-		"server":               {1, preset.UpdateOrder, []*api.Task{server}, traits.PresetStartFirst},
-		"server that starts":   {1, preset.UpdateOrder, []*api.Task{bot, server}, traits.PresetStartFirst},
-		"no task":              {1, preset.UpdateOrder, nil, traits.PresetStartFirst},
-		"workers":              {2, preset.UpdateOrder, []*api.Task{bot}, traits.PresetStartFirst},
+		"bot":                  {1, facts.UpdateOrder.String(), []*api.Task{bot}, traits.StopFirst},
+		"bot with a successor": {1, facts.UpdateOrder.String(), []*api.Task{{}, bot}, traits.StopFirst},
+		"server":               {1, facts.UpdateOrder.String(), []*api.Task{server}, traits.PresetStartFirst},
+		"server that starts":   {1, facts.UpdateOrder.String(), []*api.Task{bot, server}, traits.PresetStartFirst},
+		"no task":              {1, facts.UpdateOrder.String(), nil, traits.PresetStartFirst},
+		"workers":              {2, facts.UpdateOrder.String(), []*api.Task{bot}, traits.PresetStartFirst},
 		"chosen":               {1, "", []*api.Task{bot}, traits.ChosenStartFirst},
 	} {
 		d := Describe(&api.ServiceSpec{
-			Annotations: api.Annotations{Labels: map[string]string{preset.Label: preset.Production, preset.LabelFilled: c.filled}},
+			Annotations: api.Annotations{Labels: map[string]string{preset.Label: preset.Production, facts.LabelFilled: c.filled}},
 			Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: c.replicas}},
 			Update:      &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST},
 		}, c.tasks...)

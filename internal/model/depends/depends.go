@@ -22,9 +22,8 @@ const (
 // optional follows Docker's three fields for required: false, which they cannot express.
 const optional = "optional"
 
-// ownRun is the item of LabelCompose that marks a migration: each of its runs waits for the end of the one before it.
-// The labels of its clients cannot tell that, because a deploy writes them after the migration has completed.
-const ownRun = ".:service_completed_successfully:false"
+// Itself is the name of an item of LabelCompose that is no dependency, but a mark of package facts.
+const Itself = "."
 
 // Condition is what a service waits for.
 type Condition int
@@ -56,10 +55,10 @@ type Dependency struct {
 // Parse returns the dependencies in a value of LabelCompose.
 func Parse(value string) (all []Dependency) {
 	for _, item := range items(value) {
-		if item == ownRun {
+		name, rest, _ := strings.Cut(item, ":")
+		if name == Itself {
 			continue
 		}
-		name, rest, _ := strings.Cut(item, ":")
 		condition, rest, _ := strings.Cut(rest, ":")
 		restart, rest, _ := strings.Cut(rest, ":")
 		all = append(all, Dependency{name, ParseCondition(condition), restart == "true", rest == optional})
@@ -90,14 +89,6 @@ func Names(labels map[string]string) (names []string) {
 	}
 	return names
 }
-
-// IsMigration reports whether labels are those of a replicated service whose completion others of its project wait for.
-func IsMigration(labels map[string]string) bool {
-	return strings.HasPrefix(labels[LabelCompose], ownRun)
-}
-
-// AsMigration returns a value of LabelCompose with the mark for IsMigration.
-func AsMigration(value string) string { return strings.Join(items(ownRun+","+value), ",") }
 
 // items returns each item of a list once.
 func items(list string) (all []string) {

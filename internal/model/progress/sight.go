@@ -14,7 +14,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/model/preset"
+	"satld/internal/model/facts"
 	"satld/internal/model/rolloutstate"
 )
 
@@ -144,7 +144,7 @@ func (s Sight) startedWithin(d time.Duration, running []swarm.Task) bool {
 // acceptedWorker reports whether a problem is only the exit with 0 of a worker whose update has completed with the preset.
 // That update takes long enough for its first tasks to exit several times.
 func (s Sight) acceptedWorker(p *satl.Problem) bool {
-	accepted := UpdateOf(&s.Service).State == swarm.UpdateStateCompleted && preset.Filled(s.Service.Spec.Labels, preset.FailureAction)
+	accepted := UpdateOf(&s.Service).State == swarm.UpdateStateCompleted && facts.Filled(s.Service.Spec.Labels).Has(facts.FailureAction)
 	if !accepted || p.Kind != satl.Exits || RestartCondition(s.Service) != swarm.RestartPolicyConditionAny {
 		return false
 	}
@@ -217,7 +217,7 @@ func (s Sight) serves() bool {
 // a program that crashes also runs for a moment.
 func (s Sight) proven(running []swarm.Task) bool {
 	monitor := cmp.Or(cmp.Or(s.Service.Spec.UpdateConfig, &swarm.UpdateConfig{}).Monitor, defaultMonitor)
-	if s.hasExited() && preset.Filled(s.Service.Spec.Labels, preset.UpdateMonitor) {
+	if s.hasExited() && facts.Filled(s.Service.Spec.Labels).Has(facts.UpdateMonitor) {
 		monitor = defaultMonitor // a worker that exits by design may never run for the preset's time
 	}
 	if s.SteadyFor >= monitor {

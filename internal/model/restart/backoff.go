@@ -6,7 +6,7 @@ import (
 	"hash/fnv"
 	"time"
 
-	"satld/internal/model/preset"
+	"satld/internal/model/facts"
 )
 
 // Service labels that make the restart delay grow.
@@ -43,7 +43,7 @@ func BackoffOf(labels map[string]string) Backoff {
 		return unset
 	}
 	resetAfter := DefaultResetAfter
-	if preset.Filled(labels, preset.MaxDelay) {
+	if facts.Filled(labels).Has(facts.MaxDelay) {
 		resetAfter = presetResetAfter
 	}
 	return Backoff{Max: read(LabelMaxDelay, 0), ResetAfter: read(LabelResetAfter, resetAfter)}

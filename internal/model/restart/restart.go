@@ -14,7 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 
-	"satld/internal/model/preset"
+	"satld/internal/model/facts"
 )
 
 // DefaultDelay is the restart delay of a spec that sets none, as in SwarmKit.
@@ -35,17 +35,20 @@ type Policy struct {
 	Backoff   Backoff
 	// PresetBackoff is set if only the preset has chosen the back-off.
 	PresetBackoff bool `json:",omitempty"`
+	// MayComplete is that of the service's facts.Record. See After.
+	MayComplete bool `json:",omitempty"`
 }
 
 // PolicyOf returns the restart policy of a task.
 func PolicyOf(t *api.Task) Policy {
 	p := Policy{Condition: swarm.RestartCondition(t), Delay: DefaultDelay, Backoff: BackoffOf(t.ServiceAnnotations.Labels)}
-	p.PresetBackoff = preset.Filled(t.ServiceAnnotations.Labels, preset.MaxDelay)
+	p.PresetBackoff = facts.Filled(t.ServiceAnnotations.Labels).Has(facts.MaxDelay)
 	r := t.Spec.Restart
 	if r == nil {
 		return p
 	}
 	p.Delay = Duration(r.Delay, DefaultDelay)
+	p.MayComplete = facts.MayComplete(&t.Spec)
 	p.Max = r.MaxAttempts
 	p.Window = Duration(r.Window, 0)
 	if p.Window > 0 {
@@ -57,6 +60,15 @@ func PolicyOf(t *api.Task) Policy {
 // Allows reports whether the policy restarts a task that has completed or failed. It does not look at the budget.
 func (p Policy) Allows(completed bool) bool {
 	return p.Condition == api.RestartOnAny || p.Condition == api.RestartOnFailure && !completed
+}
+
+// After returns the policy for a task that has run for some time. That is 0 if it is unknown.
+func (p Policy) After(ran time.Duration) Policy {
+	brief := ran > 0 && ran < facts.BriefRun
+	if p.MayComplete && !brief {
+		p.Condition = api.RestartOnAny
+	}
+	return p
 }
 
 // Tally counts what is used of a slot's restart budget. Each task hands it to

@@ -8,14 +8,14 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/depends"
-	"satld/internal/model/preset"
+	"satld/internal/model/facts"
 )
 
 func TestNotesOfComposeMakeNoRevision(t *testing.T) {
 	before := &api.ServiceSpec{Annotations: api.Annotations{Labels: map[string]string{LabelStackImage: "app"}}}
 	after := before.Copy()
-	after.Annotations.Labels[preset.LabelFilled] = preset.ComposeTimes
-	after.Annotations.Labels[depends.LabelCompose] = depends.AsMigration("db:service_started:false")
+	after.Annotations.Labels[facts.LabelFilled] = "compose-times"
+	after.Annotations.Labels[depends.LabelCompose] = ".:service_completed_successfully:false,db:service_started:false"
 	if changes := Changes(before, after); !Same(before, after) || len(changes) > 0 {
 		t.Errorf("a new revision, with the changes %q", changes)
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/depends"
-	"satld/internal/model/preset"
+	"satld/internal/model/facts"
 	"satld/internal/model/replica"
 	"satld/internal/model/taskopts"
 )
@@ -204,10 +204,7 @@ func withoutNotes(labels map[string]string) map[string]string {
 }
 
 func isNote(label, value string) bool {
-	if label == preset.LabelFilled {
-		return value == preset.ComposeTimes
-	}
-	return label == taskopts.LabelIgnored || label == depends.LabelCompose
+	return facts.IsNote(label, value) || label == taskopts.LabelIgnored || label == depends.LabelCompose
 }
 
 // Restore is a value of api.UpdateServiceRequest.Rollback: the request's spec is that of an earlier revision.

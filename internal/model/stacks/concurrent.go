@@ -8,8 +8,8 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
 	"satld/internal/model/deploys"
+	"satld/internal/model/facts"
 	"satld/internal/model/revision"
-	"satld/internal/model/stopmark"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
 )
@@ -79,7 +79,7 @@ func noteDropped(d, old *deploys.Deploy) error {
 // spareMigrations keeps a deploy from replacing a dependency under a migration that is running.
 func (s *Stack) spareMigrations(d *deploys.Deploy, graph depends.Graph) {
 	for name, svc := range s.live {
-		if !depends.IsMigration(svc.Spec.Annotations.Labels) || stops(d.Item(name), svc) {
+		if !facts.IsMigration(svc.Spec.Annotations.Labels) || stops(d.Item(name), svc) {
 			continue
 		}
 		for t := range storepeek.EachTaskOf(s.tx, svc.ID) {
@@ -102,7 +102,7 @@ func (s *Stack) replacesServer(it *deploys.Item) bool {
 
 // stops reports whether an item, which may be nil, is meant to end the run of a service.
 func stops(it *deploys.Item, svc service) bool {
-	return it != nil && (it.Remove || stopmark.Stopped(it.Spec.ServiceSpec) || it.Spec.Task.ForceUpdate > svc.Spec.Task.ForceUpdate)
+	return it != nil && (it.Remove || facts.Stopped(it.Spec.ServiceSpec) || it.Spec.Task.ForceUpdate > svc.Spec.Task.ForceUpdate)
 }
 
 // Ended returns the runs that a deploy no longer needs to spare.
@@ -126,7 +126,7 @@ func (s *Stack) Overtaken(d *deploys.Deploy) string {
 	for _, it := range d.Items {
 		now := s.Mark(it.Name)
 		switch {
-		case now.Stopped && !it.Known.Stopped && !it.Remove && !stopmark.Stopped(it.Spec.ServiceSpec):
+		case now.Stopped && !it.Known.Stopped && !it.Remove && !facts.Stopped(it.Spec.ServiceSpec):
 			return "service " + it.Name + " was stopped"
 		case s.has(it): // perhaps by a deploy of the same file
 		case now.ID == "" && it.Known.ID != "":

@@ -11,8 +11,8 @@ import (
 	"satld/api/satl"
 	"satld/internal/model/depends"
 	"satld/internal/model/deploys"
+	"satld/internal/model/facts"
 	"satld/internal/model/revision"
-	"satld/internal/model/stopmark"
 	"satld/internal/model/traits"
 	"satld/internal/store/limits"
 )
@@ -81,7 +81,7 @@ func (s *Stack) Mark(name string) deploys.Mark {
 	if !exists {
 		return deploys.Mark{}
 	}
-	return deploys.Mark{ID: svc.ID, Revision: svc.history.Current().Number, Stopped: stopmark.Stopped(&svc.Spec)}
+	return deploys.Mark{ID: svc.ID, Revision: svc.history.Current().Number, Stopped: facts.Stopped(&svc.Spec)}
 }
 
 // before returns what undoing an item returns to: the last revision that worked.

@@ -14,6 +14,7 @@ import (
 
 	"satld/internal/model/depends"
 	"satld/internal/model/deploys"
+	"satld/internal/model/facts"
 	"satld/internal/model/revision"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
@@ -57,7 +58,7 @@ func (s *Stack) planReturn(p *Rollback, spec *api.ServiceSpec, oneOff bool) {
 	name := spec.Annotations.Name
 	svc, exists := s.live[name]
 	same := exists && equivalent(spec, &svc.Spec)
-	oneOff = oneOff || depends.IsMigration(spec.Annotations.Labels) // it may have been deployed without its clients
+	oneOff = oneOff || facts.IsMigration(spec.Annotations.Labels) // it may have been deployed without its clients
 	switch {
 	case same && (oneOff || isJob(spec)):
 	case same && svc.history.Current().Outcome != revision.Failed:
@@ -205,7 +206,7 @@ func (s *Stack) chooseTarget(number uint64) (*Release, error) {
 // planRemoval decides about a service that the release lacks.
 func (s *Stack) planRemoval(p *Rollback, name string) {
 	svc := s.live[name]
-	ends := isJob(&svc.Spec) || depends.IsMigration(svc.Spec.Annotations.Labels) || s.Current().Services[name].OneOff
+	ends := isJob(&svc.Spec) || facts.IsMigration(svc.Spec.Annotations.Labels) || s.Current().Services[name].OneOff
 	runs := slices.ContainsFunc(storepeek.TasksOf(s.tx, svc.ID), running)
 	switch {
 	case ends && runs:

@@ -17,8 +17,8 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/deploys"
+	"satld/internal/model/facts"
 	"satld/internal/model/revision"
-	"satld/internal/model/stopmark"
 )
 
 // Member is a service in a release.
@@ -122,7 +122,7 @@ func (s *Stack) Spec(r *Release, name string) *api.ServiceSpec {
 	if found == nil || found.Spec.Task.GetContainer() == nil { // the latter cannot be read
 		return nil
 	}
-	return started(found.Spec)
+	return facts.Started(found.Spec)
 }
 
 // equivalent reports whether two specs, which may be nil, belong to one release. A forced restart or a stop makes no new one.
@@ -130,18 +130,7 @@ func equivalent(a, b *api.ServiceSpec) bool {
 	if a == nil || b == nil {
 		return false
 	}
-	unforced := *started(a)
+	unforced := *facts.Started(a) // no rollback may bring back a stop
 	unforced.Task.ForceUpdate = b.Task.ForceUpdate
-	return revision.Same(&unforced, started(b))
-}
-
-// started returns a spec without the marks of `satl compose stop`, which no rollback may bring back.
-func started(spec *api.ServiceSpec) *api.ServiceSpec {
-	if p := spec.Task.Placement; p == nil || !stopmark.In(spec.Annotations.Labels, p.Constraints) {
-		return spec
-	}
-	spec = spec.Copy()
-	spec.Annotations.Labels = stopmark.StartCron(spec.Annotations.Labels)
-	spec.Task.Placement.Constraints = stopmark.StartGlobal(spec.Task.Placement.Constraints)
-	return spec
+	return revision.Same(&unforced, facts.Started(b))
 }

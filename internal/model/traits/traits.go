@@ -13,7 +13,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/model/preset"
+	"satld/internal/model/facts"
 	"satld/internal/model/replica"
 	"satld/internal/model/taskopts"
 )
@@ -119,7 +119,7 @@ func Describe(spec Spec, seen Seen) Description {
 	if spec.PerNode > 0 {
 		hold(NodeLimit, strconv.FormatUint(spec.PerNode, 10), OnOtherNodes)
 	}
-	d.Order, d.Recovers = d.orderOf(spec), preset.Filled(spec.Labels, preset.Recovery)
+	d.Order, d.Recovers = d.orderOf(spec), facts.Filled(spec.Labels).Has(facts.Recovery)
 	if d.Order == PresetStartFirst && d.Single && seen.NoListener {
 		d.Order, d.NoClients = StopFirst, true
 	}
@@ -135,7 +135,7 @@ func (d Description) orderOf(spec Spec) Order {
 		return ChosenStartFirst
 	case !*spec.StartFirst:
 		return StopFirst
-	case !preset.Filled(spec.Labels, preset.UpdateOrder):
+	case !facts.Filled(spec.Labels).Has(facts.UpdateOrder):
 		return ChosenStartFirst
 	case d.MustStopFirst():
 		return StopFirst

@@ -11,7 +11,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/model/stopmark"
+	"satld/internal/model/facts"
 	"satld/test/internal/schedule"
 )
 
@@ -34,29 +34,21 @@ func (o *Operator) stopOrStart(ctx context.Context, s schedule.Step) error {
 }
 
 func markStopped(spec *swarm.ServiceSpec) error {
-	switch p := spec.TaskTemplate.Placement; {
+	switch {
 	case spec.Mode.Replicated != nil:
-		*spec.Mode.Replicated.Replicas = 0
 	case spec.Labels["satl.update.canaries"] != "":
 		return errors.New("it is global and has canaries")
-	case spec.Mode.Global != nil:
-		p.Constraints = stopmark.StopGlobal(p.Constraints)
-	case spec.Labels["satl.schedule"] != "":
-		spec.Labels = stopmark.StopCron(spec.Labels)
-	default:
+	case spec.Mode.Global == nil && spec.Labels["satl.schedule"] == "":
 		return errors.New("it runs only once")
 	}
+	facts.Stop(spec)
 	return nil
 }
 
 func markStarted(spec *swarm.ServiceSpec, replicas uint64) error {
-	switch p := spec.TaskTemplate.Placement; {
-	case spec.Mode.Replicated != nil && *spec.Mode.Replicated.Replicas == 0:
-		*spec.Mode.Replicated.Replicas = replicas
-	case stopmark.In(spec.Labels, p.Constraints):
-		spec.Labels, p.Constraints = stopmark.StartCron(spec.Labels), stopmark.StartGlobal(p.Constraints)
-	default:
+	if !facts.OfRequest(spec).Stopped {
 		return errors.New("it is not stopped")
 	}
+	facts.Start(spec, replicas)
 	return nil
 }

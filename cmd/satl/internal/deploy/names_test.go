@@ -56,9 +56,9 @@ secrets: {LONG: {file: `+os.DevNull+`}}`, "LONG", long)
 
 func TestDependenciesGetSubstitutes(t *testing.T) {
 	stack := Stack{Name: "shop", Defines: func(key string) bool { return key == "a.b" || key == "db" }}
-	labels := map[string]string{depends.LabelCompose: depends.AsMigration("a.b:service_healthy:true,db:service_started:false")}
+	labels := map[string]string{depends.LabelCompose: ".:service_completed_successfully:false,a.b:service_healthy:true,db:service_started:false"}
 	stack.renameListed(labels, depends.LabelCompose)
-	if got := labels[depends.LabelCompose]; got != depends.AsMigration("shop_a-b-5bbf04d9:service_healthy:true,db:service_started:false") {
+	if got := labels[depends.LabelCompose]; got != ".:service_completed_successfully:false,shop_a-b-5bbf04d9:service_healthy:true,db:service_started:false" {
 		t.Error(got)
 	}
 }

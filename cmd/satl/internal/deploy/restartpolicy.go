@@ -11,15 +11,13 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/model/restart/unstated"
+	"satld/internal/model/facts"
 )
 
 // keepRestarts leaves a deployed service that is always restarted as it is, if its file has no key restart. So an
 // unchanged file replaces no task of an earlier release, except in a service that only fails because it cannot complete.
 func (d Daemon) keepRestarts(ctx context.Context, s *Service) error {
-	policy := s.declared.TaskTemplate.RestartPolicy
-	marked := policy != nil && policy.Window != nil && *policy.Window == unstated.Window
-	if !marked || s.Before == nil || s.Before.Spec.TaskTemplate.RestartPolicy != nil {
+	if !facts.OfRequest(&s.declared).MayComplete || s.Before == nil || s.Before.Spec.TaskTemplate.RestartPolicy != nil {
 		return nil
 	}
 	loops, err := d.keepsCompleting(ctx, s)
@@ -41,7 +39,7 @@ func (d Daemon) keepsCompleting(ctx context.Context, s *Service) (bool, error) {
 		return false, err
 	}
 	brief := slices.DeleteFunc(tasks, func(t swarm.Task) bool {
-		return t.Status.State != swarm.TaskStateComplete || t.Status.Timestamp.Sub(t.CreatedAt) > unstated.Window
+		return t.Status.State != swarm.TaskStateComplete || t.Status.Timestamp.Sub(t.CreatedAt) > facts.BriefRun
 	})
 	if len(brief) < 2 {
 		return false, nil

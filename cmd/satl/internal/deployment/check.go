@@ -10,7 +10,7 @@ import (
 	composetypes "github.com/docker/cli/cli/compose/types"
 
 	"satld/cmd/satl/compose"
-	"satld/internal/model/depends"
+	"satld/internal/model/facts"
 )
 
 // checkProject returns an error if a service has no image, or cannot complete although others wait for that.
@@ -30,5 +30,5 @@ func isJob(d composetypes.DeployConfig) bool { return strings.HasSuffix(d.Mode, 
 
 // canComplete reports whether a service in a Stage's After can end.
 func canComplete(d composetypes.DeployConfig) bool {
-	return isJob(d) || depends.IsMigration(d.Labels)
+	return isJob(d) || facts.IsMigration(d.Labels)
 }

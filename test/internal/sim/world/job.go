@@ -9,7 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/model/stopmark"
+	"satld/internal/model/facts"
 	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 	"satld/test/internal/operator"
@@ -114,7 +114,7 @@ func (j *job) read(tx store.ReadTx, stored *api.Service) {
 	}
 	run, began := stored.JobStatus.JobIteration.Index, swarmspec.Time(stored.JobStatus.LastExecution)
 	wasStopped := j.stopped
-	j.stopped = stopmark.In(stored.Spec.Annotations.Labels, nil)
+	j.stopped = facts.Stopped(&stored.Spec)
 	scheduled := j.interval() > 0 && (!wasStopped || !j.stopped)
 	added := run - j.run
 	if due := scheduled && began.Sub(j.counted) > j.interval()-time.Second; due {

@@ -10,9 +10,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/facts"
 	"satld/internal/model/reason"
 	"satld/internal/model/replica"
-	"satld/internal/model/stopmark"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -120,7 +120,7 @@ func (s *service) read(stored *api.Service) {
 	if err != nil {
 		s.w.broken(sim.Runs, "spec of %s: %v", s.name, err)
 	}
-	s.stopped = stopmark.In(nil, stored.Spec.Task.Placement.Constraints)
+	s.stopped = stored.Spec.GetGlobal() != nil && facts.Stopped(&stored.Spec)
 	s.cancelled = s.cancelled || s.stopped || replicas == 0 && !spec.Has(schedule.Global)
 	u := stored.UpdateStatus
 	s.showsPause = u != nil && u.State == api.UpdateStatus_PAUSED && !reason.CanariesHeld.In(u.Message)

@@ -23,9 +23,8 @@ import (
 	"satld/cmd/satl/internal/lifecycle"
 	"satld/cmd/satl/internal/output"
 	"satld/internal/model/crontab"
-	"satld/internal/model/depends"
+	"satld/internal/model/facts"
 	"satld/internal/model/progress"
-	"satld/internal/model/stopmark"
 	"satld/internal/util/loop"
 )
 
@@ -116,7 +115,7 @@ func stopServices(ctx context.Context, docker command.Cli, p lifecycle.Project, 
 		return err
 	}
 	plan := deploy.NewEdit(p.Daemon, p.Name, services)
-	if err := plan.Edit(ctx, plan.Services, "Stopping", markStopped); err != nil {
+	if err := plan.Edit(ctx, plan.Services, "Stopping", facts.Stop); err != nil {
 		return err
 	}
 	services = slices.DeleteFunc(services, func(s swarm.Service) bool { return s.JobStatus != nil }) // a run that has begun finishes
@@ -163,7 +162,7 @@ func withoutOneTime(ctx context.Context, docker command.Cli, services []swarm.Se
 			}
 			tasks, desired := progress.Sight{Service: s, Tasks: all}.Slots()
 			runs := slices.ContainsFunc(tasks, func(t swarm.Task) bool { return lifecycle.StateOf(t) != lifecycle.Exited })
-			endedMigration := depends.IsMigration(s.Spec.Labels) && !runs // it may be of a release that was rolled back
+			endedMigration := facts.IsMigration(s.Spec.Labels) && !runs // it may be of a release that was rolled back
 			once = endedMigration || progress.Completed(tasks, &desired)
 		}
 		if once {
@@ -175,39 +174,4 @@ func withoutOneTime(ctx context.Context, docker command.Cli, services []swarm.Se
 	return lasting, nil
 }
 
-func isStopped(spec swarm.ServiceSpec) bool {
-	if spec.Mode.Replicated != nil {
-		return deploy.IsScaledToZero(spec)
-	}
-	return stopmark.In(spec.Labels, placementOf(&spec).Constraints)
-}
-
-func markStopped(spec *swarm.ServiceSpec) {
-	switch {
-	case spec.Mode.Replicated != nil:
-		spec.Mode.Replicated = &swarm.ReplicatedService{Replicas: new(uint64)}
-	case spec.Mode.Global != nil:
-		p := placementOf(spec)
-		p.Constraints = stopmark.StopGlobal(p.Constraints)
-	default:
-		spec.Labels = stopmark.StopCron(spec.Labels)
-	}
-}
-
-func markStarted(spec *swarm.ServiceSpec, replicas uint64) {
-	switch {
-	case spec.Mode.Replicated != nil:
-		spec.Mode.Replicated = &swarm.ReplicatedService{Replicas: &replicas}
-	case spec.Mode.Global != nil:
-		p := placementOf(spec)
-		p.Constraints = stopmark.StartGlobal(p.Constraints)
-	default:
-		spec.Labels = stopmark.StartCron(spec.Labels)
-	}
-}
-
-// placementOf returns the placement of a spec, and adds a missing one.
-func placementOf(spec *swarm.ServiceSpec) *swarm.Placement {
-	spec.TaskTemplate.Placement = cmp.Or(spec.TaskTemplate.Placement, &swarm.Placement{})
-	return spec.TaskTemplate.Placement
-}
+func isStopped(spec swarm.ServiceSpec) bool { return facts.OfRequest(&spec).Stopped }

@@ -18,6 +18,7 @@ import (
 	"satld/cmd/satl/internal/lifecycle"
 	"satld/cmd/satl/internal/output"
 	"satld/internal/model/depends"
+	"satld/internal/model/facts"
 )
 
 // newComposeStart returns `satl compose start`.
@@ -61,7 +62,7 @@ func newComposeStart(docker command.Cli, project inProject) *cobra.Command {
 
 // staysCrashed reports whether all replicas of a service have failed, and are not restarted. A migration waits for its next deploy.
 func staysCrashed(s swarm.Service, replicas []lifecycle.Task) bool {
-	if s.JobStatus != nil || depends.IsMigration(s.Spec.Labels) {
+	if s.JobStatus != nil || facts.IsMigration(s.Spec.Labels) {
 		return false
 	}
 	return !slices.ContainsFunc(replicas, func(t lifecycle.Task) bool {
@@ -74,7 +75,7 @@ func staysCrashed(s swarm.Service, replicas []lifecycle.Task) bool {
 func withNewTasks(replicas map[string]uint64) func(*swarm.ServiceSpec) {
 	return func(spec *swarm.ServiceSpec) {
 		if isStopped(*spec) {
-			markStarted(spec, replicas[deploy.Key(*spec)])
+			facts.Start(spec, replicas[deploy.Key(*spec)])
 		} else {
 			spec.TaskTemplate.ForceUpdate++
 		}
@@ -161,7 +162,7 @@ func restart(ctx context.Context, d deployment.Deployment, selected []swarm.Serv
 // withoutRuns leaves out what a restart would run, such as a migration or a backup. These run only if they are named.
 func withoutRuns(ctx context.Context, docker command.Cli, services []swarm.Service) ([]swarm.Service, error) {
 	wouldRun := func(s swarm.Service) bool {
-		return depends.IsMigration(s.Spec.Labels) || s.JobStatus != nil && !isStopped(s.Spec)
+		return facts.IsMigration(s.Spec.Labels) || s.JobStatus != nil && !isStopped(s.Spec)
 	}
 	return withoutOneTime(ctx, docker, slices.DeleteFunc(services, wouldRun))
 }

@@ -4,8 +4,6 @@ package service
 
 import (
 	"context"
-	"slices"
-	"strings"
 
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/docker/api/types/swarm"
@@ -14,6 +12,7 @@ import (
 
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/cmdtree"
+	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 )
 
@@ -71,11 +70,6 @@ type withChosenOrder struct{ client.APIClient }
 
 // ServiceUpdate implements client.ServiceAPIClient.
 func (c withChosenOrder) ServiceUpdate(ctx context.Context, id string, v swarm.Version, spec swarm.ServiceSpec, o swarm.ServiceUpdateOptions) (swarm.ServiceUpdateResponse, error) {
-	others := slices.DeleteFunc(strings.Split(spec.Labels[preset.LabelFilled], ","), func(filled string) bool { return filled == preset.UpdateOrder })
-	if value := strings.Join(others, ","); value != "" {
-		spec.Labels[preset.LabelFilled] = value
-	} else {
-		delete(spec.Labels, preset.LabelFilled)
-	}
+	(facts.Filled(spec.Labels) &^ facts.UpdateOrder).Put(spec.Labels)
 	return c.APIClient.ServiceUpdate(ctx, id, v, spec, o)
 }

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package facts
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/crontab"
+)
+
+// Global services and cron jobs have no replicas to scale to 0. Their marks are ordinary parts of a spec, so every
+// leader obeys them, and the next deploy removes them.
+const (
+	noNode = "node.id==stopped"
+	never  = "0 0 30 2 *"
+
+	labelSavedSchedule = "satl.stack.stopped-schedule"
+)
+
+// Stopped returns Record.Stopped for a stored service.
+func Stopped(spec *api.ServiceSpec) bool {
+	if r := spec.GetReplicated(); r != nil {
+		return r.Replicas == 0
+	}
+	return hasStopMark(spec.Annotations.Labels, cmp.Or(spec.Task.Placement, &api.Placement{}).Constraints)
+}
+
+func requestStopped(spec *swarm.ServiceSpec) bool {
+	if r := spec.Mode.Replicated; r != nil {
+		return r.Replicas != nil && *r.Replicas == 0
+	}
+	return hasStopMark(spec.Labels, cmp.Or(spec.TaskTemplate.Placement, &swarm.Placement{}).Constraints)
+}
+
+func hasStopMark(labels map[string]string, constraints []string) bool {
+	return labels[labelSavedSchedule] != "" || slices.Contains(constraints, noNode)
+}
+
+// Stop stops a replicated or global service, or suspends the schedule of a cron job.
+func Stop(spec *swarm.ServiceSpec) {
+	switch {
+	case spec.Mode.Replicated != nil:
+		spec.Mode.Replicated = &swarm.ReplicatedService{Replicas: new(uint64)}
+	case spec.Mode.Global != nil:
+		p := placementOf(spec)
+		p.Constraints = append(Constraints(p.Constraints), noNode)
+	default:
+		spec.Labels = withSchedule(spec.Labels)
+		spec.Labels[labelSavedSchedule], spec.Labels[crontab.Label] = spec.Labels[crontab.Label], never
+	}
+}
+
+// Start undoes Stop. Only a replicated service needs the number of its replicas.
+func Start(spec *swarm.ServiceSpec, replicas uint64) {
+	switch {
+	case spec.Mode.Replicated != nil:
+		spec.Mode.Replicated = &swarm.ReplicatedService{Replicas: &replicas}
+	case spec.Mode.Global != nil:
+		p := placementOf(spec)
+		p.Constraints = Constraints(p.Constraints)
+	default:
+		spec.Labels = withSchedule(spec.Labels)
+	}
+}
+
+// Started returns a stored spec without the marks of Stop, and leaves its replicas alone. It does not change its argument.
+func Started(spec *api.ServiceSpec) *api.ServiceSpec {
+	if p := spec.Task.Placement; p == nil || !hasStopMark(spec.Annotations.Labels, p.Constraints) {
+		return spec
+	}
+	spec = spec.Copy()
+	spec.Annotations.Labels = withSchedule(spec.Annotations.Labels)
+	spec.Task.Placement.Constraints = Constraints(spec.Task.Placement.Constraints)
+	return spec
+}
+
+// Constraints returns the user's own constraints, without the mark of Stop.
+func Constraints(all []string) (own []string) {
+	for _, c := range all {
+		if c != noNode {
+			own = append(own, c)
+		}
+	}
+	return own
+}
+
+// withSchedule returns a copy of the labels from before Stop. A schedule that was set since then stays.
+func withSchedule(labels map[string]string) map[string]string {
+	labels = maps.Clone(labels)
+	if labels[labelSavedSchedule] != "" && labels[crontab.Label] == never {
+		labels[crontab.Label] = labels[labelSavedSchedule]
+	}
+	delete(labels, labelSavedSchedule)
+	return labels
+}
+
+// placementOf returns the placement of a spec, and adds a missing one.
+func placementOf(spec *swarm.ServiceSpec) *swarm.Placement {
+	spec.TaskTemplate.Placement = cmp.Or(spec.TaskTemplate.Placement, &swarm.Placement{})
+	return spec.TaskTemplate.Placement
+}
