@@ -161,6 +161,10 @@ func (a *containerAPI) Start(ctx context.Context, ref string) error {
 	if rec.State == Running || rec.State == Restarting {
 		return cerrdefs.ErrNotModified.WithMessage("container " + rec.Name + " is already started")
 	}
+	if rec.Waits() {
+		start := func(ctx context.Context) error { return a.startHeld(ctx, c) }
+		return a.bg.outlive(ctx, func() error { return a.bg.bounded(restartTimeout, start) })
+	}
 	if err := checkStartable(rec); err != nil {
 		return err
 	}
@@ -174,7 +178,7 @@ func (a *containerAPI) Start(ctx context.Context, ref string) error {
 	return err
 }
 
-// checkStartable returns an error for the container of a task: it starts only once, and its
+// checkStartable returns an error for the container of a task that is not held: it starts only once, and its
 // service replaces it. It also does if the start could not be recorded.
 func checkStartable(r Record) error {
 	if r.Unreadable != nil {
@@ -186,6 +190,10 @@ func checkStartable(r Record) error {
 	if r.TaskID == "" {
 		return nil
 	}
+	return errReplaced(r)
+}
+
+func errReplaced(r Record) error {
 	return fault.Conflict("container %s belongs to service %s, which starts its containers itself: replace them all with \"service update --force %s\"", r.Name, r.ServiceName, r.ServiceName)
 }
 
@@ -210,17 +218,18 @@ func (a *containerAPI) Stop(ctx context.Context, ref string, grace *int, sig str
 			return err
 		}
 	}
+	a.hold(c)
 	// The stop continues if the client disconnects.
 	return a.bg.outlive(ctx, func() error { return a.supervisor.stopForClient(a.bg.ctx, c, o) })
 }
 
-// Restart stops a container of `run` and starts it again.
+// Restart stops a container and starts it again.
 func (a *containerAPI) Restart(ctx context.Context, ref string, grace *int, sig string) error {
 	c, err := a.registry.find(ref)
 	if err != nil {
 		return err
 	}
-	if err := checkStartable(c.record()); err != nil {
+	if err := checkStartable(c.record()); err != nil && !c.holdable() {
 		return err
 	}
 	c.restarting.Store(true)

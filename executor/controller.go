@@ -89,6 +89,7 @@ func (c *controller) own(ctr *Container) {
 	ctr.mu.Lock()
 	defer ctr.mu.Unlock()
 	ctr.files, ctr.task = c.files, c.task
+	ctr.changed.Notify()
 }
 
 func (c *controller) log() *slog.Logger { return c.executor.log.With("task_id", c.task().ID) }
@@ -257,10 +258,10 @@ func (c *controller) await(ctx context.Context, ctr *Container, untilReady bool)
 		ctr.mu.Lock()
 		rec, changed, ready, done, stuck := ctr.rec, ctr.changed.Next(), ctr.ready, ctr.done, ctr.stuck
 		ctr.mu.Unlock()
-		if !untilReady || rec.State == Restarting {
+		if !untilReady || rec.State == Restarting || rec.Held {
 			ready = nil
 		}
-		if rec.State.Up() {
+		if rec.State.Up() || rec.Held {
 			done = nil // its state changes first
 		}
 		select {
@@ -296,7 +297,7 @@ func (c *controller) halt(ctx context.Context, kill bool) error {
 		return nil
 	}
 	c.reportOverdue(ctr) // the label may have arrived while the daemon was away
-	ctr.change(func(r *Record) { r.Alone.Policy = nil })
+	ctr.change(func(r *Record) { r.Alone.Policy, r.Held = nil, false })
 	halt := func() error { return c.executor.supervisor.halt(ctx, ctr, kill) }
 	return interrupted(ctx, c.executor.volumes.watching(ctx, ctr, halt))
 }
@@ -374,7 +375,7 @@ func (c *controller) Condition(state api.TaskState) (cond condition.Condition, t
 			cond.Holds |= condition.Canary
 		}
 		switch {
-		case state == api.TaskStateRunning:
+		case state == api.TaskStateRunning, state == api.TaskStateStarting && rec.Waits():
 			text = rec.StatusErr(cond)
 		case state == api.TaskStateStarting && rec.State.Live() && !cond.Passed():
 			if long := healthcheck.LongStart(c.task(), rec.Probing()); long != "" && time.Since(rec.Started) >= longStartAfter {

@@ -210,7 +210,7 @@ const lastingFailure = 30 * time.Second
 func (c *Container) restartable() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.rec.Alone.Policy != nil && !c.rec.Discarded && (!c.rec.Alone.HasFiles || c.files != nil)
+	return c.rec.Alone.Policy != nil && !c.rec.Discarded && !c.rec.Held && (!c.rec.Alone.HasFiles || c.files != nil)
 }
 
 // awaitTurn waits until a task's restart is due, and the network of its last run is free. It returns false if a

@@ -64,7 +64,7 @@ func (d *shutdown) AwaitSuccessors(ctx context.Context) {
 func (d *shutdown) AwaitReported(ctx context.Context) {
 	d.awaitLeader(ctx, d.stopped, func(c *Container) bool {
 		t := c.assignment()
-		return t != nil && t.DesiredState <= api.TaskStateRunning && !c.record().Discarded
+		return t != nil && t.DesiredState <= api.TaskStateRunning && !c.record().Discarded && !c.record().Held
 	})
 	// A task with a stand-in may have first written at its stop, and the stand-in then lacks that data.
 	ctx, cancel := context.WithTimeout(ctx, electionTime)

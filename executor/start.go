@@ -330,6 +330,9 @@ func (s *supervisor) recordStart(c *Container, pid int, at time.Time, adopted bo
 		}
 		if !adopted {
 			r.Boot, r.Error = s.boot, "" // an earlier start may have failed
+			if r.Held {
+				r.Held, r.ManuallyStopped = false, false
+			}
 		}
 		if r.ExitCode = 0; before == Restarting {
 			r.Alone.Own = r.Alone.Next

@@ -271,6 +271,8 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 		return in.runningJob(t)
 	case in.Silent[t.ID]:
 		return of(cmp.Or(downSince(in.Nodes[t.NodeID]), in.Now), in.nodeLost) // it is not known when it last answered
+	case c.Holds&condition.Stopped != 0:
+		return of(status, in.stoppedContainer)
 	case running && c.Unhealthy(), t.Status.State == api.TaskStateStarting && c.Excused() && !unaffected:
 		failing := of(status, func(t *api.Task) *satl.Problem { return excuse(c, suspectRequired(t, in.probeProblem(t))) })
 		failing.tentative = in.followsOthers(s)

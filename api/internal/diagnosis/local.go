@@ -115,7 +115,7 @@ func (in Input) named(name string) bool {
 func localInputs(containers []executor.Snapshot, node *api.Node, lost, now time.Time) []Input {
 	services, slots := map[string]Input{}, map[[2]string]bool{}
 	for _, c := range containers {
-		wanted := c.State.Live() && !c.Stopping || c.State == executor.Restarting || c.Finished.After(lost)
+		wanted := c.State.Live() && !c.Stopping || c.State == executor.Restarting || c.Condition.Holds&condition.Stopped != 0 || c.Finished.After(lost)
 		if c.TaskID == "" || c.NodeID != node.ID || !wanted {
 			continue
 		}

@@ -15,6 +15,9 @@ import (
 
 // Condition returns what the record says about the container. nodeUnready means that an operator has withdrawn its node.
 func (r Record) Condition(nodeUnready bool) condition.Condition {
+	if r.Waits() { // how its last run ended is no failure
+		return condition.Condition{Holds: condition.Paused | condition.Stopped}
+	}
 	c := condition.Condition{Outage: r.Outage, Streak: r.Canary != swarmspec.NoCanary && r.FailingProbes > 0, Restarts: r.Alone.Own}
 	switch {
 	case !r.Phase.Passed() && r.Ready.Pending && !r.Live.Pending:

@@ -103,6 +103,7 @@ type Record struct {
 	Unready   bool   // an operator has withdrawn the task from traffic
 	InRollout bool   // a rollout created the task and still watches it
 	Discarded bool   // its task is no longer assigned to this node: remove the container when it has ended
+	Held      bool   `json:",omitempty"` // a client has stopped it, or is doing so, and its task does not end with it
 
 	Canary swarmspec.CanaryTraffic `json:",omitempty"` // until its task is promoted
 
@@ -188,6 +189,9 @@ func (r *Record) EndRun() {
 func (r Record) StoppedForShutdown() bool {
 	return r.Phase.Stops() && r.Error == condition.TextMachineRestarted
 }
+
+// Waits reports whether the container of a held task has stopped, and waits for a client to start it.
+func (r Record) Waits() bool { return r.Held && r.State == Exited }
 
 // ShortID returns the first 12 characters of an ID, as Docker shows it.
 func ShortID(id string) string { return id[:min(len(id), 12)] }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/reason"
 )
 
 // These texts of Status.Err never change: earlier releases send and store nothing else, and their
@@ -37,6 +39,8 @@ func (c Condition) Why(failure string) string {
 	switch {
 	case c.Stop != Live:
 		return strings.TrimSuffix("stopping: "+failure, ": ")
+	case c.Holds&Stopped != 0:
+		return reason.ContainerStopped.String()
 	case c.Holds&Paused != 0:
 		return textPaused
 	case !c.Passed():
@@ -106,6 +110,8 @@ func fromText(s *api.TaskStatus) (c Condition) {
 		c.Health = Failing
 	case begins(TextStandby):
 		c.Holds = Canary
+	case reason.ContainerStopped.In(s.Err): // an earlier leader has dropped the condition
+		c.Holds = Paused | Stopped
 	case begins(textPaused):
 		c.Holds = Paused
 	case begins(textNodeUnready):

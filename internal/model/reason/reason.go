@@ -31,6 +31,7 @@ const (
 	RateLimited                      // a registry has answered with status 429
 	PortsBlocked                     // pf.conf blocks some published ports of a node; which, and the remedy, follow
 	NoMatchingManifest               // a manifest list has no image for a node
+	ContainerStopped                 // a task waits for a start, because a client has stopped its container
 
 	// Of SwarmKit.
 
@@ -66,6 +67,7 @@ var table = [...]struct {
 	RateLimited:        {"too many requests: ", strings.Contains},
 	PortsBlocked:       {"pf drops connections to ", strings.HasPrefix},
 	NoMatchingManifest: {"no matching manifest", strings.Contains},
+	ContainerStopped:   {"withdrawn: its container was stopped", strings.HasPrefix},
 
 	SequenceConflict:    {"update out of sequence", strings.Contains},
 	FingerprintMismatch: {"remote CA does not match fingerprint", strings.Contains},

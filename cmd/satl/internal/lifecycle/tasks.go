@@ -13,6 +13,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/cmd/satl/internal/deploy"
+	"satld/internal/model/reason"
 	"satld/internal/util/loop"
 )
 
@@ -56,6 +57,9 @@ const (
 
 // StateOf returns the state of a task's container. One that has not passed its probe yet is Running too.
 func StateOf(t swarm.Task) State {
+	if IsHeld(t) {
+		return Exited
+	}
 	switch t.Status.State {
 	case swarm.TaskStateStarting, swarm.TaskStateRunning:
 		return Running
@@ -63,6 +67,22 @@ func StateOf(t swarm.Task) State {
 		return Exited
 	}
 	return Created
+}
+
+// IsHeld reports whether a client has stopped the container of a task, which waits for a start.
+func IsHeld(t swarm.Task) bool {
+	return t.DesiredState == swarm.TaskStateRunning && reason.ContainerStopped.In(t.Status.Err)
+}
+
+// Held returns the names in the file of the selected services that have a task for which IsHeld is true.
+func (p Project) Held(ctx context.Context) (keys []string, _ error) {
+	tasks, err := p.Tasks(ctx)
+	for _, t := range tasks {
+		if IsHeld(t.Task) {
+			keys = append(keys, t.Key())
+		}
+	}
+	return keys, err
 }
 
 // TaskOf returns a function that reports whether a task belongs to one of the services.

@@ -30,10 +30,14 @@ const (
 // deployedProject has the services of a project in the cluster.
 type deployedProject struct {
 	services []swarm.Service
+	held     []string // see lifecycle.Project.Held
 }
 
 func inspectProject(ctx context.Context, docker command.Cli, name string) (p deployedProject, err error) {
-	p.services, err = deployment.StackServices(ctx, docker, name)
+	if p.services, err = deployment.StackServices(ctx, docker, name); err != nil {
+		return p, err
+	}
+	p.held, err = deployment.DeployedProject(docker, name).Held(ctx)
 	return p, err
 }
 
@@ -41,7 +45,7 @@ func (p deployedProject) presenceOf(service string) presence {
 	switch found := p.only([]string{service}); {
 	case len(found) == 0:
 		return missing
-	case isStopped(found[0].Spec):
+	case isStopped(found[0].Spec), slices.Contains(p.held, service):
 		return stopped
 	}
 	return present

@@ -83,7 +83,7 @@ func staysExited(t lifecycle.Task) bool {
 	switch s := t.Service; {
 	case lifecycle.StateOf(t.Task) != lifecycle.Exited:
 		return false
-	case isStopped(s.Spec):
+	case isStopped(s.Spec), lifecycle.IsHeld(t.Task):
 		return true
 	case s.Spec.Labels[crontab.Label] != "":
 		return false

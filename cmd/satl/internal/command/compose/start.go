@@ -47,7 +47,7 @@ func newComposeStart(docker command.Cli, project inProject) *cobra.Command {
 		var stopped []swarm.Service
 		for _, s := range all {
 			switch n, inFile := replicas[deploy.Key(s.Spec)]; {
-			case !isStopped(s.Spec) && !staysCrashed(s, tasks):
+			case !isStopped(s.Spec) && !staysCrashed(s, tasks) && !slices.ContainsFunc(tasks, heldIn(s)):
 			case n > 0:
 				stopped = append(stopped, s)
 			case !inFile && len(args) == 0:
@@ -69,6 +69,11 @@ func staysCrashed(s swarm.Service, replicas []lifecycle.Task) bool {
 		crashed := staysExited(t) && t.Status.State != swarm.TaskStateComplete
 		return t.ServiceID == s.ID && !crashed
 	})
+}
+
+// heldIn returns a function that reports whether a task belongs to a service, and waits for the start of its container.
+func heldIn(s swarm.Service) func(lifecycle.Task) bool {
+	return func(t lifecycle.Task) bool { return t.ServiceID == s.ID && lifecycle.IsHeld(t.Task) }
 }
 
 // withNewTasks returns the change that starts a stopped service with its replicas, and replaces the tasks of any other.

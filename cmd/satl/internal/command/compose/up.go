@@ -3,7 +3,6 @@
 package compose
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -96,12 +95,19 @@ func (u *composeUp) run(cmd *cobra.Command, source *compose.Source, names []stri
 	if !goOn {
 		return err
 	}
-	if u.noDeps {
-		if err := u.skipAbsent(ctx, p); err != nil {
-			return err
-		}
+	deployed, err := inspectProject(ctx, u.docker, p.Name)
+	if err != nil {
+		return err
+	}
+	if u.noDeps { // nothing would start the dependencies that are left out
+		p.DoNotAwait(func(service string) bool {
+			return p.Defines(service) && !p.Selects(service) && deployed.presenceOf(service) != present
+		})
 	}
 	d.Stack.Recreate = func(service string) bool {
+		if slices.Contains(deployed.held, service) {
+			return true
+		}
 		if named(service) {
 			return u.recreate
 		}
@@ -113,17 +119,4 @@ func (u *composeUp) run(cmd *cobra.Command, source *compose.Source, names []stri
 	affected := deployment.DeployedProject(u.docker, p.Name)
 	affected.Has = func(service string) bool { return p.Selects(service) || u.prune && !p.Defines(service) }
 	return u.timeout.during(ctx, affected, func() error { return d.Run(ctx) })
-}
-
-// skipAbsent keeps the services from waiting for dependencies that are left out, and are stopped or not deployed.
-func (u *composeUp) skipAbsent(ctx context.Context, p *compose.Project) error {
-	deployed, err := inspectProject(ctx, u.docker, p.Name)
-	if err != nil {
-		return err
-	}
-	p.DoNotAwait(func(service string) bool {
-		leftOut := p.Defines(service) && !p.Selects(service)
-		return leftOut && deployed.presenceOf(service) != present
-	})
-	return nil
 }

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package executor
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/facts"
+	"satld/internal/util/loop"
+	"satld/jail"
+)
+
+// A backup tool stops the container of a Compose service, copies its volume, and starts it again. Meanwhile the node holds
+// the task: as in a pause, it stays RUNNING for the leader, and so gets no successor. That also works on a worker, and without a leader.
+
+// mayHold reports whether the container's task would outlast a client's stop. The caller holds the lock.
+func (c *Container) mayHold() bool {
+	if c.rec.Replica == "" || c.rec.Discarded {
+		return false
+	}
+	if c.task == nil { // this daemon has yet to get it
+		return true
+	}
+	t := c.task()
+	return t.DesiredState <= api.TaskStateRunning && !facts.IsMigration(t.ServiceAnnotations.Labels) // a deploy waits for the end of that
+}
+
+// holdable is mayHold for a caller without the lock.
+func (c *Container) holdable() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mayHold()
+}
+
+// hold keeps the task of a container that a client is about to stop from ending with it.
+func (s *supervisor) hold(c *Container) {
+	c.mu.Lock()
+	held := c.rec.State.Up() && c.mayHold()
+	c.rec.Held = c.rec.Held || held
+	c.mu.Unlock()
+	if held {
+		s.records.saveAsync(c) // the disk may be full
+	}
+}
+
+// startHeld starts the container of a held task again.
+func (s *supervisor) startHeld(ctx context.Context, c *Container) error {
+	t, files, err := c.awaitRerun(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.volumes.claimChanged(ctx, c); err != nil { // later, only the writes of the new run may count
+		return err
+	}
+	if err := c.acquire(ctx); err != nil {
+		return err
+	}
+	defer c.release()
+	switch rec := c.record(); {
+	case rec.State.Up():
+		return nil
+	case !rec.Waits() || !c.holdable():
+		return errReplaced(rec)
+	case s.shuttingDown():
+		return errShuttingDown
+	}
+	if err := s.networkSetup.restore(ctx, t.Networks); err != nil {
+		return err
+	}
+	return s.startAcquired(ctx, c, files)
+}
+
+// awaitRerun waits for what another run of a task needs: its assignment, its secrets and configs, and the network of its last run.
+func (c *Container) awaitRerun(ctx context.Context) (*api.Task, []jail.File, error) {
+	for ctx.Err() == nil {
+		c.mu.Lock()
+		rec, task, files, delivered, changed := c.rec, c.task, c.files, c.delivered, c.changed.Next()
+		c.mu.Unlock()
+		switch {
+		case rec.Discarded:
+			return nil, nil, errReplaced(rec)
+		case task == nil:
+			loop.Wait(ctx, changed, restartTimeout)
+		case delivered != nil && !loop.Closed(delivered):
+			loop.Wait(ctx, delivered, restartTimeout)
+		default:
+			contents, err := files(ctx)
+			return task(), contents, err
+		}
+	}
+	return nil, nil, fmt.Errorf("wait for the task and the network of container %s: %w", c.record().Name, ctx.Err())
+}
