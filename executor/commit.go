@@ -85,8 +85,10 @@ func (a *containerAPI) freeze(ctx context.Context, c *Container) (resume func(),
 	c.change(func(r *Record) { r.Frozen = true }) // saved with the pause
 	running, cancel := endsWith(ctx, done)
 	defer cancel()
+	unguard := a.guardPause(running, c)
 	if err := a.Pause(running, c.id); err != nil {
 		defer unlock()
+		defer unguard()
 		c.change(func(r *Record) { r.Frozen = false })
 		if loop.Wait(ctx, done, endedTimeout) {
 			return func() {}, nil
@@ -95,6 +97,7 @@ func (a *containerAPI) freeze(ctx context.Context, c *Container) (resume func(),
 	}
 	return func() {
 		defer unlock()
+		defer unguard()
 		running, cancel := endsWith(context.WithoutCancel(ctx), done)
 		defer cancel()
 		err := a.Unpause(running, c.id)
@@ -103,6 +106,19 @@ func (a *containerAPI) freeze(ctx context.Context, c *Container) (resume func(),
 			a.log.with(c.record()).Error("cannot resume container after a commit or snapshot", "err", err)
 		}
 	}, nil
+}
+
+// guardPause makes a pause end without this daemon, until unguard is called. If that fails, the backup matters more, and
+// the next daemon resumes the container.
+func (a *containerAPI) guardPause(ctx context.Context, c *Container) (unguard func()) {
+	unguard, err := optional[pauseGuard](a.runtime).ResumeIfAbandoned(ctx, c.runtimeID())
+	if err != nil {
+		if ctx.Err() == nil {
+			a.log.with(c.record()).Warn("container stays paused if satld ends during this commit or snapshot", "err", err)
+		}
+		return func() {}
+	}
+	return unguard
 }
 
 // endedTimeout is how long a failed pause may wait for the news that the container has ended.

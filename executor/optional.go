@@ -63,6 +63,9 @@ type (
 	jailRuntime interface {
 		JailRemains(ctx context.Context, id string) (bool, error)
 	}
+	pauseGuard interface {
+		ResumeIfAbandoned(ctx context.Context, id string) (cancel func(), err error)
+	}
 	specChecker interface {
 		Check(ctx context.Context, spec jail.Spec) error
 	}
@@ -95,6 +98,7 @@ var (
 	_ addressKeeper = (*network.Manager)(nil)
 	_ volumeLister  = (*volume.Store)(nil)
 	_ spaceMeter    = (*volume.Store)(nil)
+	_ pauseGuard    = (*jail.Manager)(nil)
 	_ specChecker   = (*jail.Manager)(nil)
 	_ oomCounter    = (*jail.Manager)(nil)
 	_ fileCounter   = (*jail.Manager)(nil)
@@ -134,6 +138,8 @@ func (absent) NewProbe(s healthcheck.Settings, t probe.Target) probe.Probe {
 func (absent) Servers(context.Context, string, bool) ([]sockets.Server, error) {
 	return nil, errors.ErrUnsupported
 }
+
+func (absent) ResumeIfAbandoned(context.Context, string) (func(), error) { return func() {}, nil }
 
 func (absent) Kept(string, network.Owner) netip.Addr             { return netip.Addr{} }
 func (absent) JailRemains(context.Context, string) (bool, error) { return false, nil }

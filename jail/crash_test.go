@@ -32,6 +32,7 @@ type daemonOrder struct {
 	Start       bool
 	Probe       []string // run this probe, and print "ready" when it runs
 	Pause       string   // pause the container with stuckPause, which writes its process ID to this file
+	Pauses      []pauseStep
 }
 
 // testDaemon is a daemon that prints "ready" and waits to be killed.
@@ -62,6 +63,9 @@ func testDaemon(args []string) {
 		for !m.host.Frozen(o.Spec.ID) {
 			time.Sleep(time.Millisecond)
 		}
+	}
+	if err := takeSteps(ctx, m, o.Spec.ID, o.Pauses); err != nil {
+		panic(err)
 	}
 	if len(o.Probe) > 0 {
 		go m.RunProbe(ctx, o.Spec.ID, o.Probe, &bytes.Buffer{}, func() { fmt.Println("ready") })

@@ -199,7 +199,7 @@ func (m *Manager) killInit(ctx context.Context, id string) error {
 	if !live {
 		return nil
 	}
-	if err := m.host.Thaw(id); err != nil {
+	if err := m.thaw(id); err != nil {
 		m.log.Warn("cannot thaw container before killing it", "container", id, "err", err)
 	}
 	if err := signalInit(init, int(syscall.SIGKILL)); err != nil {

@@ -37,7 +37,7 @@ func (m *Manager) Pause(ctx context.Context, id string) error {
 		if err = m.freeze(ctx, id); err == nil {
 			return nil
 		}
-		err = errors.Join(err, m.host.Thaw(id))
+		err = errors.Join(err, m.thaw(id))
 		if try == freezeTries || ctx.Err() != nil || m.dir.RequireRunning(id) != nil {
 			return fmt.Errorf("pause container %s: %w", id, err)
 		}
@@ -62,8 +62,32 @@ func (m *Manager) Resume(ctx context.Context, id string) error {
 	if err := m.dir.RequireRunning(id); err != nil {
 		return err
 	}
-	if err := m.host.Thaw(id); err != nil {
+	if err := m.thaw(id); err != nil {
 		return fmt.Errorf("resume container %s: %w", id, err)
 	}
 	return nil
+}
+
+// thaw resumes a container if it is paused or being paused.
+func (m *Manager) thaw(id string) error {
+	steps, err := m.host.ThawSteps(id)
+	return errors.Join(err, steps.Run())
+}
+
+// ResumeIfAbandoned makes the shim resume a container if this process ends before it calls cancel. A call before Pause also
+// covers a pause that is interrupted.
+func (m *Manager) ResumeIfAbandoned(ctx context.Context, id string) (cancel func(), err error) {
+	if err := oci.CheckID(id); err != nil {
+		return nil, err
+	}
+	steps, err := m.host.ThawSteps(id)
+	if err != nil {
+		return nil, err
+	}
+	// The steps need not be taken by the container's holder, which may be too old for that.
+	err = m.shim.retry(ctx, func() (err error) {
+		cancel, err = m.shim.ThawIfAbandoned(ctx, id, steps)
+		return err
+	})
+	return cancel, err
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"time"
 
+	"satld/jail/internal/thaw"
 	"satld/jail/syslog"
 )
 
@@ -35,6 +36,7 @@ const (
 	opAdopt       = "adopt"   // take over the containers of other shims that have ended
 	opGuest       = "guest"   // pass the connection on to the shim's Guest
 	opPorts       = "ports"   // pass the connection on to the Guest that forwards published ports
+	opThaw        = "thaw"    // resume a paused container if the connection ends before a byte arrives
 	opQuit        = "quit"    // end the shim, if it holds no container
 )
 
@@ -46,6 +48,7 @@ type request struct {
 	Start   *StartRequest       `json:",omitempty"`
 	Exec    *ExecRequest        `json:",omitempty"`
 	Forward *syslog.Destination `json:",omitempty"`
+	Thaw    thaw.Steps          `json:",omitzero"`
 	Width   uint16              `json:",omitempty"`
 	Height  uint16              `json:",omitempty"`
 	Reads   int                 `json:",omitempty"` // for opFollow

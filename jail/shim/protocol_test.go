@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"satld/jail/internal/thaw"
 )
 
 // TestMessageFormats checks the messages against those of other builds with the
@@ -24,7 +26,10 @@ func TestMessageFormats(t *testing.T) {
 		`{"V":1,"Op":"exec","Exec":{"Argv":["a"],"PidFile":"p","Timeout":1}}`:                         request{V: Version, Op: opExec, Exec: &ExecRequest{Argv: []string{"a"}, PidFile: "p", Timeout: 1}},
 		`{"V":1,"Op":"resize","ID":"c","Width":4,"Height":5}`:                                         request{V: Version, Op: opResize, ID: "c", Width: 4, Height: 5},
 		`{"V":1,"Pid":1,"At":"2026-01-02T03:04:05Z","Containers":2,"Busy":true,"Held":true,"Code":3}`: response{V: Version, Pid: 1, At: at, Containers: 2, Busy: true, Held: true, Code: 3},
-		`{"V":1,"Error":"e","Kind":"runtime"}`:                                                        response{V: Version, Error: "e", Kind: KindRuntime},
+		`{"V":1,"Op":"thaw","ID":"c","Thaw":{"Freezers":[{"Path":"p","Frozen":"1","Thawed":"0"}],"Jail":{"Name":"j","Mark":"m"}}}`: request{
+			V: Version, Op: opThaw, ID: "c", Thaw: thaw.Steps{Freezers: []thaw.Freezer{{Path: "p", Frozen: "1", Thawed: "0"}}, Jail: thaw.Jail{Name: "j", Mark: "m"}},
+		},
+		`{"V":1,"Error":"e","Kind":"runtime"}`: response{V: Version, Error: "e", Kind: KindRuntime},
 	} {
 		if b, err := json.Marshal(message); err != nil || string(b) != want {
 			t.Errorf("encoded as %s, %v\nwant %s", b, err, want)

@@ -121,6 +121,8 @@ func (s *server) serveConn(cn *net.UnixConn) {
 		serveGuest(cn, s.guest)
 	case opPorts:
 		serveGuest(cn, s.ports)
+	case opThaw:
+		thawIfAbandoned(cn, req.ID, req.Thaw)
 	case opStdin:
 		s.stdin(cn, io.MultiReader(bytes.NewReader(rest), cn), req.ID)
 	default:

@@ -13,6 +13,7 @@ import (
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
 	"satld/internal/host/finding"
+	"satld/jail/internal/thaw"
 )
 
 // Host does what containers need from the system besides the runtime's commands, such as
@@ -46,8 +47,8 @@ type Host interface {
 	Pids(ctx context.Context, id string) ([]int, error)
 	// Frozen reports whether a container is paused or being paused.
 	Frozen(id string) bool
-	// Thaw resumes a container if it is paused or being paused.
-	Thaw(id string) error
+	// ThawSteps returns how to resume a container.
+	ThawSteps(id string) (thaw.Steps, error)
 	JailRemains(ctx context.Context, id string) (bool, error) // see Manager.JailRemains
 	Dying(ctx context.Context) ([]DyingJail, error)
 	RunsLinux(ctx context.Context) error // see Runtime.RunsLinux

@@ -4,19 +4,18 @@ package ocijail
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"syscall"
 	"time"
 
 	"satld/internal/host/bsdsys"
 	"satld/internal/util/loop"
+	"satld/jail/internal/thaw"
 )
 
 const (
-	// frozenFile exists from before the first SIGSTOP until after the last SIGCONT, so that the next daemon can thaw the jail.
+	// frozenFile marks a paused jail, so that the shim and the next daemon can thaw it.
 	frozenFile = "frozen"
 	// freezeLimit bounds the wait for a process that hangs in the kernel, while all others are stopped already.
 	freezeLimit = 3 * time.Second
@@ -38,7 +37,7 @@ func (h *freebsdHost) Freeze(ctx context.Context, id string) error {
 		if pids, err = bsdsys.Host.Unstopped(ctx, jid); err != nil || len(pids) == 0 {
 			return err
 		}
-		if err := signalAll(pids, syscall.SIGSTOP); err != nil {
+		if err := thaw.SignalAll(pids, syscall.SIGSTOP); err != nil {
 			return err
 		}
 	}
@@ -51,27 +50,7 @@ func (h *freebsdHost) Frozen(id string) bool {
 	return err == nil
 }
 
-// Thaw implements oci.Host.
-func (h *freebsdHost) Thaw(id string) error {
-	if !h.Frozen(id) {
-		return nil
-	}
-	pids, err := h.Pids(context.Background(), id)
-	if err != nil {
-		return err
-	}
-	slices.Reverse(pids) // children mostly come first then, and their parents do not find them stopped
-	if err := signalAll(pids, syscall.SIGCONT); err != nil {
-		return err
-	}
-	return os.Remove(h.dir.File(id, frozenFile))
-}
-
-func signalAll(pids []int, signal syscall.Signal) (failures error) {
-	for _, pid := range pids {
-		if err := syscall.Kill(pid, signal); err != nil && !errors.Is(err, syscall.ESRCH) {
-			failures = errors.Join(failures, fmt.Errorf("send %q to process %d: %w", signal, pid, err))
-		}
-	}
-	return failures
+// ThawSteps implements oci.Host.
+func (h *freebsdHost) ThawSteps(id string) (thaw.Steps, error) {
+	return thaw.Steps{Jail: thaw.Jail{Name: id, Mark: h.dir.File(id, frozenFile)}}, nil
 }

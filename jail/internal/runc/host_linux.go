@@ -22,6 +22,7 @@ import (
 	"satld/internal/util/loop"
 	"satld/jail/cgroup"
 	"satld/jail/internal/oci"
+	"satld/jail/internal/thaw"
 	"satld/jail/seccomp"
 )
 
@@ -76,19 +77,16 @@ func (h linuxHost) CleanUp(ctx context.Context, id string) error {
 	return h.forgetGroup(id)
 }
 
-// freezer is the file that freezes a cgroup.
-type freezer struct{ path, frozen, thawed string }
-
 // freezers returns the freezers of a container's cgroups. Its first process may have moved to one
 // below them, which does not always show that they are frozen.
-func (h linuxHost) freezers(id string) (files []freezer, err error) {
+func (h linuxHost) freezers(id string) (files []thaw.Freezer, err error) {
 	groups, err := cgroup.Named(h.group(id))
 	for _, g := range groups {
 		switch {
 		case g.Has("freezer"):
-			files = append(files, freezer{filepath.Join(g.Dir, "freezer.state"), "FROZEN", "THAWED"})
+			files = append(files, thaw.Freezer{Path: filepath.Join(g.Dir, "freezer.state"), Frozen: "FROZEN", Thawed: "THAWED"})
 		case g.V2():
-			files = append(files, freezer{filepath.Join(g.Dir, "cgroup.freeze"), "1", "0"})
+			files = append(files, thaw.Freezer{Path: filepath.Join(g.Dir, "cgroup.freeze"), Frozen: "1", Thawed: "0"})
 		}
 	}
 	return files, err
@@ -98,29 +96,17 @@ func (h linuxHost) freezers(id string) (files []freezer, err error) {
 func (h linuxHost) Frozen(id string) bool {
 	files, _ := h.freezers(id) // containers run, so there are cgroups
 	for _, f := range files {
-		if b, err := os.ReadFile(f.path); err == nil && (strings.HasPrefix(string(b), f.frozen) || strings.HasPrefix(string(b), "FREEZING")) {
+		if b, err := os.ReadFile(f.Path); err == nil && (strings.HasPrefix(string(b), f.Frozen) || strings.HasPrefix(string(b), "FREEZING")) {
 			return true
 		}
 	}
 	return false
 }
 
-// Thaw implements oci.Host.
-func (h linuxHost) Thaw(id string) error {
+// ThawSteps implements oci.Host.
+func (h linuxHost) ThawSteps(id string) (thaw.Steps, error) {
 	files, err := h.freezers(id)
-	for _, f := range files {
-		b, err := os.ReadFile(f.path)
-		if errors.Is(err, fs.ErrNotExist) || strings.HasPrefix(string(b), f.thawed) {
-			continue
-		}
-		if err == nil {
-			err = os.WriteFile(f.path, []byte(f.thawed), 0)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return err
+	return thaw.Steps{Freezers: files}, err
 }
 
 // Pids implements oci.Host. It finds the cgroups by their names and not through the first process:
