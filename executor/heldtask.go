@@ -5,16 +5,21 @@ package executor
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/facts"
+	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/jail"
 )
 
 // A backup tool stops the container of a Compose service, copies its volume, and starts it again. Meanwhile the node holds
-// the task: as in a pause, it stays RUNNING for the leader, and so gets no successor. That also works on a worker, and without a leader.
+// the task: as in a pause, it stays RUNNING for the leader, and so gets no successor. That needs no leader.
+
+// assignmentWait is how long a start waits until a new daemon has got the task, which may have a successor by now.
+const assignmentWait = 30 * time.Second
 
 // mayHold reports whether the container's task would outlast a client's stop. The caller holds the lock.
 func (c *Container) mayHold() bool {
@@ -75,15 +80,17 @@ func (s *supervisor) startHeld(ctx context.Context, c *Container) error {
 
 // awaitRerun waits for what another run of a task needs: its assignment, its secrets and configs, and the network of its last run.
 func (c *Container) awaitRerun(ctx context.Context) (*api.Task, []jail.File, error) {
-	for ctx.Err() == nil {
+	for begun := time.Now(); ctx.Err() == nil; {
 		c.mu.Lock()
 		rec, task, files, delivered, changed := c.rec, c.task, c.files, c.delivered, c.changed.Next()
 		c.mu.Unlock()
 		switch {
 		case rec.Discarded:
 			return nil, nil, errReplaced(rec)
+		case task == nil && time.Since(begun) >= assignmentWait:
+			return nil, nil, fault.Unavailable("cannot start container %s: no manager has sent its task since satld restarted: retry when one answers", rec.Name)
 		case task == nil:
-			loop.Wait(ctx, changed, restartTimeout)
+			loop.Wait(ctx, changed, assignmentWait-time.Since(begun))
 		case delivered != nil && !loop.Closed(delivered):
 			loop.Wait(ctx, delivered, restartTimeout)
 		default:
@@ -91,5 +98,5 @@ func (c *Container) awaitRerun(ctx context.Context) (*api.Task, []jail.File, err
 			return task(), contents, err
 		}
 	}
-	return nil, nil, fmt.Errorf("wait for the task and the network of container %s: %w", c.record().Name, ctx.Err())
+	return nil, nil, fmt.Errorf("wait for the network of container %s: %w", c.record().Name, ctx.Err())
 }

@@ -59,6 +59,14 @@ func TestClientStopsReplica(t *testing.T) {
 		b.rt.end(id, 1)
 		a.after(t, time.Second, running, "restarting without a leader")
 	})
+	leaderless(t, "a new daemon has not got the task", func(t *testing.T, b *bench, task *api.Task) {
+		stopped(t, b, task).stop()
+		b.close()
+		b.open()
+		if err := b.node.Start(t.Context(), id); !cerrdefs.IsUnavailable(err) || b.record(id).State != Exited {
+			t.Errorf("the start returns %v, and the container is %v", err, b.record(id).State)
+		}
+	})
 	leaderless(t, "stopped while it waits for a restart", func(t *testing.T, b *bench, task *api.Task) {
 		a := stopped(t, b, task)
 		starts(t, b, a, b.node.Start(t.Context(), id))
