@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"satld/internal/host/platform"
+	"satld/internal/model/hostdrops"
 )
 
 // lastingOutage is how long writes to the packet filter must fail before the cluster is told.
@@ -18,6 +19,11 @@ func (t *Table) EngineLabels() map[string]string {
 	if r, ok := t.cfg.Redirector.(interface{ Taken() []string }); ok {
 		if ports := r.Taken(); len(ports) > 0 {
 			labels[platform.TakenPortsLabel] = strings.Join(ports, " ")
+		}
+	}
+	if r, ok := t.cfg.Redirector.(interface{ Drops() string }); ok {
+		if drops := r.Drops(); drops != "" {
+			labels[hostdrops.Label] = drops
 		}
 	}
 	t.progress.mu.Lock()

@@ -103,7 +103,7 @@ func (h *host) trafficStatus(table *traffic.Table) string {
 	return strings.Join(problems, "; ")
 }
 
-// filterProblem returns why pf ignores satld's rules or blocks published ports, or "". The tables of nftables need nothing from the operator.
+// filterProblem returns why pf ignores satld's rules or blocks published ports, or "". On Linux, withForwarder.Drops reports other firewalls.
 func (h *host) filterProblem() string {
 	if filter := h.pf(); filter != nil {
 		return filter.Problem()
@@ -111,10 +111,13 @@ func (h *host) filterProblem() string {
 	return ""
 }
 
-// filterProblemChanged returns a channel that gets a value after filterProblem has changed.
+// filterProblemChanged returns a channel that gets a value after filterProblem or withForwarder.Drops has changed.
 func (h *host) filterProblemChanged() <-chan struct{} {
 	if filter := h.pf(); filter != nil {
 		return filter.ProblemChanged()
+	}
+	if r, ok := h.redirect.(*withForwarder); ok && r.others != nil {
+		return r.others.Changed()
 	}
 	return nil
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"golang.org/x/sync/errgroup"
+
 	"satld/internal/host/firewall"
 	"satld/internal/host/platform"
 	"satld/network"
@@ -32,7 +34,8 @@ func newRedirector(ctx context.Context, cfg Config, networks *network.Manager, l
 	if err != nil {
 		return nil, err
 	}
-	return &withForwarder{Redirector: filter, forwarder: forwarder}, nil
+	bridges := func(ctx context.Context) []string { return networks.Check(ctx, cfg.networks(log)).Bridges }
+	return &withForwarder{Redirector: filter, forwarder: forwarder, others: firewall.NewWatcher(bridges, log)}, nil
 }
 
 // withForwarder redirects connections with a packet filter, and forwards those that the
@@ -40,6 +43,7 @@ func newRedirector(ctx context.Context, cfg Config, networks *network.Manager, l
 type withForwarder struct {
 	traffic.Redirector
 	forwarder *forward.Forwarder
+	others    *firewall.Watcher               // nil with pf
 	pools     atomic.Pointer[[]redirect.Pool] // of the last Apply
 }
 
@@ -95,5 +99,20 @@ func (r *withForwarder) Watch(ctx context.Context, lost func()) error {
 // Taken returns the published ports that other processes of the host have.
 func (r *withForwarder) Taken() []string { return r.forwarder.Taken() }
 
-// Run forwards connections until ctx ends.
-func (r *withForwarder) Run(ctx context.Context) error { return r.forwarder.Run(ctx) }
+// Drops returns the value of hostdrops.Label.
+func (r *withForwarder) Drops() string {
+	if r.others == nil {
+		return ""
+	}
+	return r.others.Label()
+}
+
+// Run forwards connections, and watches the host's other firewalls, until ctx ends.
+func (r *withForwarder) Run(ctx context.Context) error {
+	parts, ctx := errgroup.WithContext(ctx)
+	parts.Go(func() error { return r.forwarder.Run(ctx) })
+	if r.others != nil {
+		parts.Go(func() error { return r.others.Run(ctx) })
+	}
+	return parts.Wait()
+}

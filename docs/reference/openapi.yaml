@@ -2695,13 +2695,14 @@ components:
         - `withdrawn`: by an operator
         - `published-port`: the task does not listen where a published port leads
         - `port-taken`: a process of a host gets the clients of a published port
+        - `firewall`: another firewall of a node drops the connections to its tasks
         - `open-files`: a process of the task has used up its limit
         - `application`: the status file that the task keeps for its application is not healthy
         - `overloaded`: the task's probe times out or cannot run, but passes late
         - `pull`: the task still gets its image
         - `schedule`: the schedule of a cron job never starts it
         - `overdue`: another wait has passed its deadline
-      enum: [probe, probe-port, probe-command, readiness, required, out-of-memory, exit, image, start, constraint, placement, waiting, node, withdrawn, rollout-paused, published-port, port-taken, open-files, application, overloaded, pull, schedule, overdue]
+      enum: [probe, probe-port, probe-command, readiness, required, out-of-memory, exit, image, start, constraint, placement, waiting, node, withdrawn, rollout-paused, published-port, port-taken, firewall, open-files, application, overloaded, pull, schedule, overdue]
     Processes:
       type: object
       description: Processes is the response to GET /tasks/{task}/top.

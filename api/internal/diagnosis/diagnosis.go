@@ -51,8 +51,9 @@ type Input struct {
 	IgnoredLabels []string          // warnings about misspelled ones
 	Undone        uint64            // see undoneRevision
 
-	hidden bool // see hiddenFromPeers
-	local  bool // made from this node's containers, which lack most of the spec
+	neighbours neighbours // see readNeighbours
+	hidden     bool       // see hiddenFromPeers
+	local      bool       // made from this node's containers, which lack most of the spec
 }
 
 // Record is the record of a failed deploy.
@@ -230,6 +231,9 @@ func (in Input) troubles(slots, canaries []slot, d satl.Diagnosis, lacking bool)
 		add(in.endedServer(slots[0].task))
 	}
 	add(in.blockedPort())
+	if len(all) == 0 { // a deploy waits for the others, and not for this one
+		add(in.droppedTraffic())
+	}
 	return all
 }
 

@@ -115,6 +115,7 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 			in := Input{ServiceView: view, Now: now, Selected: len(ids) > 0, Silent: silent}
 			in.Jobs, in.Needs = in.awaitedJobs(tx), needs(tx, svc)
 			in.hidden = in.hiddenFromPeers(storepeek.EachService(tx))
+			in.neighbours = in.readNeighbours(tx)
 			in.Undone = undoneRevision(tx, svc)
 			in.Required, in.IgnoredLabels = requiredBy(tx, svc), x.ignoredLabels(svc)
 			in.lookAtOthers(tx, coming)

@@ -8,6 +8,9 @@
 // as a mark, counts as not matching. A connection that some rule accepts for some hosts or ports
 // counts as passing, because the operator has restricted it on purpose.
 //
+// Check names whatever is probably dropped. Drops, on which the status of services depends, names only what is
+// certainly dropped.
+//
 // PF follows packets through the rules of FreeBSD's pf.conf.
 package firewall
 
@@ -18,6 +21,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -54,6 +58,8 @@ type Needs struct {
 	Served6   []Port // and over IPv6
 	Nodes     []Port // ports for other nodes
 	Clustered bool   // there are other nodes
+
+	bridged bool // see filtersBridges
 }
 
 // Check returns what the host's firewalls drop. It needs root.
@@ -62,6 +68,7 @@ func Check(ctx context.Context, run command.Runner, n Needs) []finding.Finding {
 	var out []finding.Finding
 	if len(tables) > 0 {
 		links, linksErr := uplinks(n.Bridges)
+		n.bridged = filtersBridges()
 		out, err = n.judge(tables, links), errors.Join(err, linksErr)
 	}
 	switch {
@@ -80,10 +87,11 @@ type uplink struct {
 	name    string
 	private netip.Prefix // its private IPv4 network, if it has one
 	ipv6    bool         // it has an IPv6 address that other hosts can reach
+	assumed bool         // the host has none yet
 }
 
 // otherBridges are those of Docker, Podman, CNI and libvirt, whose rules accept only their own guests.
-var otherBridges = []string{"docker*", "br-*", "podman*", "cni*", "virbr*"}
+var otherBridges = regexp.MustCompile(`^(docker|br-[0-9a-f]{12}$|podman|cni|virbr)`)
 
 // uplinks returns the host's uplinks, or an imagined one if it has none yet.
 func uplinks(bridges []string) (out []uplink, err error) {
@@ -91,10 +99,9 @@ func uplinks(bridges []string) (out []uplink, err error) {
 	if err != nil {
 		return nil, err
 	}
-	skipped := slices.Concat(bridges, otherBridges)
 	for _, i := range all {
 		// The links of containers have no address, and each look at addresses lists those of all interfaces.
-		if i.Flags&net.FlagUp == 0 || named(i.Name)("sv*") || slices.ContainsFunc(skipped, named(i.Name)) {
+		if i.Flags&net.FlagUp == 0 || named(i.Name)("sv*") || otherBridges.MatchString(i.Name) || slices.ContainsFunc(bridges, named(i.Name)) {
 			continue
 		}
 		addrs, err := i.Addrs()
@@ -112,7 +119,7 @@ func uplinks(bridges []string) (out []uplink, err error) {
 		}
 	}
 	if len(out) == 0 {
-		out = []uplink{{name: "eth0"}}
+		out = []uplink{{name: "eth0", assumed: true}}
 	}
 	return out, nil
 }
@@ -128,6 +135,9 @@ func (n Needs) judge(tables []table, links []uplink) (out []finding.Finding) {
 	}
 	return out
 }
+
+// sampleBridge returns a name that matches one of Needs.Bridges.
+func sampleBridge(pattern string) string { return strings.Replace(pattern, "*", "0123456789", 1) }
 
 // elsewhere has an address of another host for each family (RFC 5737, RFC 3849).
 var elsewhere = map[family]netip.Addr{ipv4: netip.MustParseAddr("198.51.100.1"), ipv6: netip.MustParseAddr("2001:db8:ffff::1")}
@@ -148,10 +158,16 @@ func (n Needs) judgeContainers(t table, links []uplink) []finding.Finding {
 			f = ipv6
 		}
 		for _, b := range n.Bridges {
-			b = strings.Replace(b, "*", "0123456789", 1)
+			b = sampleBridge(b)
 			try("connections of containers to other hosts", packet{hook: forward, family: f, in: b, from: gateway.Next(), to: elsewhere[f], proto: "tcp"})
 			try("connections to published ports", packet{hook: forward, family: f, out: b, to: gateway.Next(), proto: "tcp", redirected: true})
 			if f == ipv4 {
+				between := packet{hook: forward, family: f, in: b, out: b, from: gateway.Next(), to: gateway.Next().Next(), proto: "tcp"}
+				if n.bridged {
+					try("connections between containers", between)
+				}
+				between.redirected = true
+				try("connections to virtual IPs", between)
 				try("DNS queries of builds", packet{hook: input, family: f, in: b, from: gateway.Next(), to: gateway, proto: "udp", port: 53})
 			}
 		}

@@ -52,7 +52,7 @@ var (
 	iptablesVerdicts = map[string]verdict{"ACCEPT": accept, "DROP": drop, "REJECT": drop, "RETURN": leave}
 )
 
-// iptablesRule parses the options of a rule. An unknown option ends it, since the rule never matches then.
+// iptablesRule parses the options of a rule.
 func iptablesRule(words []string) (r rule) {
 	for len(words) > 1 {
 		c := condition{negated: words[0] == "!"}
@@ -63,6 +63,11 @@ func iptablesRule(words []string) (r rule) {
 			break
 		}
 		option, value := words[0], words[1]
+		if c.field == unknownField && !slices.Contains([]string{"-m", "--comment", "-g", "-j"}, option) {
+			// It may have any number of values, which count as further unknown options.
+			r.conditions, words = append(r.conditions, c), words[1:]
+			continue
+		}
 		words = words[2:]
 		switch {
 		case option == "-m", option == "--comment":
@@ -71,10 +76,10 @@ func iptablesRule(words []string) (r rule) {
 			return rule{r.conditions, goTo, value}
 		case option == "-j" && iptablesVerdicts[value] != proceed:
 			return rule{r.conditions, iptablesVerdicts[value], ""}
+		case option == "-j" && (value == "NFQUEUE" || value == "QUEUE"):
+			return mayAccept(r.conditions)
 		case option == "-j": // a target such as LOG acts like an empty chain
 			return rule{r.conditions, jump, value}
-		case c.field == unknownField:
-			return rule{}
 		case c.field == inField, c.field == outField:
 			value = strings.Replace(value, "+", "*", 1)
 		case c.field == portField:

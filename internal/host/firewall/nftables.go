@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -17,6 +18,7 @@ import (
 // listing is the part of the output of `nft -j list` that we use (libnftables-json(5)).
 type listing struct {
 	Nftables []struct {
+		Table *struct{ Flags json.RawMessage }
 		Chain *struct {
 			Family                    family
 			Table, Name, Type, Policy string
@@ -87,6 +89,9 @@ func readTable(ctx context.Context, run command.Runner, t table) (table, error) 
 		}
 	}
 	l, err := list(ctx, run, "table", string(t.family), t.name)
+	if (err != nil || l.hasTableFlags()) && t.dormant(ctx, run) {
+		return table{family: t.family, name: t.name}, nil
+	}
 	t.chains = make(map[string][]rule)
 	for _, o := range l.Nftables {
 		if r := o.Rule; r != nil {
@@ -96,12 +101,30 @@ func readTable(ctx context.Context, run command.Runner, t table) (table, error) 
 	return t, err
 }
 
+func (l listing) hasTableFlags() bool {
+	for _, o := range l.Nftables {
+		if o.Table != nil && o.Table.Flags != nil {
+			return true
+		}
+	}
+	return false
+}
+
+var dormantFlag = regexp.MustCompile(`(?m)^\tflags .*dormant`)
+
+// dormant reports whether the kernel is known to call none of a table's chains. It reads nft's text, because
+// version 1.0.6 garbles the flags of a table in JSON.
+func (t table) dormant(ctx context.Context, run command.Runner) bool {
+	out, err := run(ctx, command.New("nft", "--terse", "list", "table", string(t.family), t.name))
+	return err == nil && dormantFlag.MatchString(out)
+}
+
 // statement is an object whose only key is the kind of statement.
 type statement map[string]json.RawMessage
 
 var nftVerdicts = map[string]verdict{"accept": accept, "drop": drop, "reject": drop, "return": leave, "jump": jump, "goto": goTo}
 
-// nftRules converts a rule. One with a verdict map becomes a rule for each element. A rule of an unknown form is left out.
+// nftRules converts a rule. One with a verdict map becomes a rule for each element. A rule of an unknown form may accept.
 func nftRules(statements []statement, conditions ...condition) (rules []rule) {
 	for _, s := range statements {
 		for kind, body := range s {
@@ -114,22 +137,24 @@ func nftRules(statements []statement, conditions ...condition) (rules []rule) {
 				body = []byte("{}")
 			}
 			if json.Unmarshal(body, &b) != nil {
-				return nil
+				return []rule{mayAccept(conditions)}
 			}
 			switch kind {
 			case "match":
 				if !slices.Contains([]string{"==", "!=", "in"}, b.Op) {
-					return nil
+					b.Left = selector{}
 				}
 				conditions = append(conditions, b.Left.conditions(b.Op == "!=", b.Right)...)
-			case "limit":
+			case "limit", "quota", "ct count", "meter", "set":
 				conditions = append(conditions, condition{field: rateField})
 			case "xt":
 				conditions = append(conditions, condition{field: unknownField})
+			case "queue":
+				return []rule{mayAccept(conditions)}
 			case "vmap":
 				var data struct{ Set [][2]json.RawMessage }
 				if json.Unmarshal(b.Data, &data) != nil {
-					return nil
+					return []rule{mayAccept(conditions)}
 				}
 				for _, e := range data.Set {
 					if then := (statement{}); json.Unmarshal(e[1], &then) == nil {

@@ -80,3 +80,39 @@ func TestNftablesRemedy(t *testing.T) {
 		t.Errorf("after the commands: %v", found)
 	}
 }
+
+func TestDropsOfNftables(t *testing.T) {
+	through := func(rules string) string {
+		return "table inet filter {\nset tasks { type ipv4_addr; }\nset flood { type ipv4_addr; flags dynamic; }\nmap zones { type ifname : verdict; }\n" +
+			"chain through { type filter hook forward priority 0; " + rules + "; }\n}\n"
+	}
+	dormant := strings.Replace(through("policy drop"), "{\n", "{\nflags dormant\n", 1)
+	for rules, want := range map[string]string{
+		through("policy drop; ct state established,related accept"):      everything,
+		through("counter reject"):                                        everything,
+		strings.ReplaceAll(zones, "TRUSTED", ""):                         "direct",
+		through("policy accept"):                                         "",
+		through("policy drop; ip daddr @tasks accept"):                   "",
+		through("policy drop; meta mark 1 accept"):                       "",
+		through("policy drop; tcp dport < 1024 accept"):                  "",
+		through("policy drop; iifname vmap @zones"):                      "",
+		through("add @flood { ip saddr limit rate over 9/second } drop"): "",
+		dormant: "",
+	} {
+		if got := droppedBy(load(t, rules)...); got != want {
+			t.Errorf("drops %q, want %q, with\n%s", got, want, rules)
+		}
+	}
+}
+
+func TestGenerationChanges(t *testing.T) {
+	load(t, "")
+	before, err := generation()
+	nettest.Must(t, err)
+	same, err := generation()
+	nettest.Must(t, err)
+	load(t, "table ip other {}\n")
+	if after, err := generation(); err != nil || same != before || after == before {
+		t.Errorf("generation %d, %d, and %d after a change: %v", before, same, after, err)
+	}
+}

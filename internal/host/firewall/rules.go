@@ -41,6 +41,7 @@ type packet struct {
 	proto      string
 	port       int
 	redirected bool
+	hopeful    bool // a condition that is not known may match
 }
 
 // answer says whether a rule matches a packet.
@@ -56,8 +57,8 @@ const (
 type field int
 
 const (
-	unknownField field = iota // such as a mark: never matches
-	rateField
+	unknownField field = iota // such as a mark: see packet.hopeful
+	rateField                 // or another limit
 	familyField
 	inField
 	outField
@@ -80,6 +81,9 @@ func (c condition) test(p packet) answer {
 	var equals func(value string) bool
 	switch c.field {
 	case unknownField:
+		if p.hopeful {
+			return maybe
+		}
 		return no
 	case rateField:
 		return maybe
@@ -162,6 +166,11 @@ type rule struct {
 	conditions []condition
 	verdict    verdict
 	target     string // of jump and goTo
+}
+
+// mayAccept returns a rule whose outcome is not known, as when it passes packets to a program.
+func mayAccept(conditions []condition) rule {
+	return rule{conditions: append(slices.Clip(conditions), condition{field: unknownField}), verdict: accept}
 }
 
 func (r rule) test(p packet) answer {

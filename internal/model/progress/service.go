@@ -120,7 +120,7 @@ func (s Sight) Healthy() bool {
 
 // Stuck reports whether the service is broken by a problem of its own. It may still recover.
 func (s Sight) Stuck() bool {
-	if s.Waited < Patience || s.Diagnosis == nil {
+	if s.Waited < Patience || s.Diagnosis == nil || Firewalled(*s.Diagnosis) {
 		return false
 	}
 	firstTry := slices.ContainsFunc(s.Tasks, comesUp) && !slices.ContainsFunc(s.Tasks, failed) // a slow start counts as down too
@@ -134,7 +134,8 @@ func comesUp(t swarm.Task) bool {
 
 // ProblemSince returns what keeps a service from converging, or has since a time, or nil.
 func ProblemSince(d satl.Diagnosis, since time.Time) *satl.Problem {
-	if !HasOwnProblem(d) && d.LastFailure != nil && d.LastFailure.At.After(since) {
+	mayBeCause := HasOwnProblem(d) && !Firewalled(d)
+	if !mayBeCause && d.LastFailure != nil && d.LastFailure.At.After(since) {
 		return d.LastFailure
 	}
 	return d.Problem
@@ -143,4 +144,10 @@ func ProblemSince(d satl.Diagnosis, since time.Time) *satl.Problem {
 // HasOwnProblem reports whether a service is broken, and its problem is more than the consequence of another.
 func HasOwnProblem(d satl.Diagnosis) bool {
 	return d.Problem != nil && d.State.Broken() && d.Problem.Kind != satl.Waiting && d.Problem.Kind != satl.RolloutPaused
+}
+
+// Firewalled reports whether a service's only problem is the firewall of a node. No version of the service is to blame
+// for that, so a deploy neither waits for it nor is rolled back.
+func Firewalled(d satl.Diagnosis) bool {
+	return d.Problem != nil && d.Problem.Kind == satl.FirewallDrops
 }

@@ -173,3 +173,15 @@ func TestConditions(t *testing.T) {
 		}
 	}
 }
+
+// A deploy blames no version for the host's firewall, and that hides no failure of a task.
+func TestFirewallIsNoFaultOfTheService(t *testing.T) {
+	now := time.Unix(1e6, 0)
+	d := satl.Diagnosis{State: satl.Degraded, Problem: &satl.Problem{Kind: satl.FirewallDrops}, LastFailure: &satl.Problem{Kind: satl.Exits, At: now}}
+	if s := (Sight{Diagnosis: &d, Waited: time.Hour}); !s.serves() || s.Stuck() {
+		t.Errorf("serves: %t, stuck: %t", s.serves(), s.Stuck())
+	}
+	if got := ProblemSince(d, now.Add(-time.Minute)); got != d.LastFailure {
+		t.Errorf("the problem of the deploy is %+v", got)
+	}
+}

@@ -94,10 +94,10 @@ const stillStarts = "is still starting"
 func currentProblem(d satl.Diagnosis, began time.Time) (p *satl.Problem, verb string) {
 	p = progress.ProblemSince(d, began)
 	switch {
-	case progress.HasOwnProblem(d):
-		return p, "is " + string(d.State)
 	case p != d.Problem:
 		return p, "had a failure"
+	case progress.HasOwnProblem(d):
+		return p, "is " + string(d.State)
 	default:
 		return p, stillStarts
 	}

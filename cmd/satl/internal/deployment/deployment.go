@@ -142,7 +142,7 @@ func (d Deployment) Run(ctx context.Context) error {
 	}
 	err = w.carryOut(limited, plan, plan.RemoveUnused)
 	unknown := limited.Err() != nil || w.outage != nil
-	if err == nil || unknown {
+	if err == nil || unknown || errors.Is(err, errFirewall) {
 		return err
 	}
 	err = w.fail(ctx, err) // a rollback has a time limit of its own

@@ -45,6 +45,8 @@ func (w *deployWatch) carryOut(ctx context.Context, plan *deploy.Plan, tidy func
 	}
 	if summarize {
 		err = w.summarize(ctx)
+	} else if w.outage == nil {
+		w.warnOfFirewalls(ctx)
 	}
 	return cmp.Or(context.Cause(ctx), err) // a deploy that a signal has ended is no success
 }

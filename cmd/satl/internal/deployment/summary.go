@@ -45,8 +45,12 @@ func (w *deployWatch) summarize(ctx context.Context) error {
 		width = max(width, len(s.Name))
 	}
 	var bad []string
-	late := false
+	late, firewalled := false, w.firewalled(ctx)
 	for _, s := range w.services {
+		if p := firewalled[s.Name]; p != nil {
+			summary.Add(fmt.Sprintf("%-*s  %-9s  ", width, s.Name, "blocked"), p.Cause)
+			continue
+		}
 		summary.Add(fmt.Sprintf("%-*s  %-9s  ", width, s.Name, s.Result), w.details(ctx, s))
 		if s.Result != satl.ResultFailed && s.Result != satl.ResultTimedOut {
 			continue
@@ -81,7 +85,7 @@ func (w *deployWatch) summarize(ctx context.Context) error {
 	case len(bad) > 0, w.status.State == satl.DeployFailed:
 		return fmt.Errorf("the deploy has failed, see: satl status %s", cmp.Or(names, w.Stack.Name))
 	}
-	return nil
+	return firewallError(firewalled)
 }
 
 // details returns the rest of a service's line in the summary.
