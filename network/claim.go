@@ -50,7 +50,7 @@ type Claim struct {
 
 	// These keep the address for a service that may return: see Claims.Follow.
 	ServiceName string `json:",omitempty"`
-	Orphaned    bool   `json:",omitempty"` // the service was removed, or has left the network
+	Orphaned    bool   `json:",omitempty"` // its owner was removed, or has left the network
 	WasVIP      bool   `json:",omitempty"` // it was the virtual IP, and now counts as ended
 }
 

@@ -79,6 +79,9 @@ func ReadClusterClaims(tx store.ReadTx, nodes []*api.Node, tasks []*api.Task, se
 	holders := holdersOf(nodes, tasks)
 	for _, n := range networks {
 		for a, c := range stored[n.ID] {
+			if c.ServiceID == "" {
+				continue // a plain container had it, and its node has a claim of its own
+			}
 			if holder, held := holders[n.ID][a]; !held || holder.ServiceID == c.ServiceID {
 				out.Overlays[a] = network.Claim{NetworkID: n.ID, Owner: c.Owner, VIP: c.VIP && !held, Ended: !c.VIP && !held}
 			}

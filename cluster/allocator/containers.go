@@ -12,7 +12,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
+	"satld/network"
 	"satld/swarmspec"
 )
 
@@ -99,12 +101,19 @@ func attachContainer(s *store.MemoryStore, nodeID string, in Attachment, granted
 	return addr, err
 }
 
-// DetachContainer removes the attachment of a container, if there is one.
+// DetachContainer removes the attachment of a container, if there is one. Its address becomes a spare one, because
+// clients may have learned it, and the container asks for it again when it starts.
 func DetachContainer(s *store.MemoryStore, nodeID string, in Attachment) error {
 	return s.Update(func(tx store.Tx) error {
 		node := store.GetNode(tx, nodeID)
 		if node == nil || !slices.ContainsFunc(node.Attachments, in.matches) {
 			return nil
+		}
+		for _, a := range addressesOf(filter(node.Attachments, in.matches)) {
+			c := StoredClaim{a.addr, network.Claim{NetworkID: a.networkID, Ended: true, Orphaned: true, Since: time.Now().UTC()}}
+			if err := records.Put(tx, ClaimKind, c.id(), c); err != nil {
+				return err
+			}
 		}
 		node.Attachments = slices.DeleteFunc(node.Attachments, in.matches)
 		return store.UpdateNode(tx, node)

@@ -164,3 +164,42 @@ func TestAttachContainerDuringPass(t *testing.T) {
 		})
 	}
 }
+
+// The address of a removed container goes to no other while the subnet has room, and is there for its successor.
+func TestDetachedAddressIsSpare(t *testing.T) {
+	s := store.NewMemoryStore(nil)
+	defer s.Close()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	back := overlay("back", "10.1.1.0/29")
+	back.Spec.Attachable = true
+	must(CreateNetwork(t.Context(), s, back, defaultPool))
+	must(s.Update(func(tx store.Tx) error { return store.CreateNode(tx, &api.Node{ID: "n1"}) }))
+	// run starts and removes a container, and returns the address that it had.
+	run := func(in Attachment) netip.Addr {
+		t.Helper()
+		addr, err := AttachContainer(s, "n1", in)
+		must(errors.Join(err, DetachContainer(s, "n1", in)))
+		must(errors.Join(New(s, defaultPool, slog.Default()).pass(scope{full: true}, time.Now())))
+		return addr
+	}
+	shop := run(Attachment{Network: "back", Container: "shop"})
+	if got := run(Attachment{Network: "back", Container: "blog"}); got == shop {
+		t.Errorf("the next container has %s too", got)
+	}
+	if got := run(Attachment{"back", "shop2", shop}); got != shop {
+		t.Errorf("the successor has %s, want %s", got, shop)
+	}
+	for range 10 { // more than the subnet has addresses
+		run(Attachment{Network: "back", Container: "once"})
+	}
+	s.View(func(tx store.ReadTx) {
+		if told := ReadClusterClaims(tx, nil, nil, nil).Overlays; len(told) > 0 {
+			t.Errorf("nodes would replace their own claims with %v", told)
+		}
+	})
+}

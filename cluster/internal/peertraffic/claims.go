@@ -95,6 +95,9 @@ func (c *claimView) release(holder string) {
 func (c *claimView) at(a netip.Addr, networks map[string]*api.Network) (claim *network.Claim) {
 	for _, id := range slices.Sorted(maps.Keys(c.stored[a])) {
 		stored, holders := c.stored[a][id], c.holders[place{id, a}]
+		if stored.ServiceID == "" {
+			continue
+		}
 		held := len(holders) > 0
 		if networks[id] != nil && (!held || holders[slices.Max(slices.Collect(maps.Keys(holders)))].ServiceID == stored.ServiceID) {
 			claim = &network.Claim{NetworkID: id, Owner: stored.Owner, VIP: stored.VIP && !held, Ended: !stored.VIP && !held}
