@@ -89,7 +89,7 @@ func differsFromService(t *api.Task, state *taskstate.State, service *api.Servic
 	}
 	unbound := *t
 	unbound.Spec, unbound.SpecVersion = *specOf(t, state), specVersion(t, state)
-	if keepsPolicy(t, &service.Spec.Task) {
+	if keepsPolicy(t, &service.Spec) {
 		unbound.Spec.Restart = service.Spec.Task.Restart
 	}
 	if t.Status.State == api.TaskStateCompleted { // SwarmKit spares only running tasks a new registry token

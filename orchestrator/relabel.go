@@ -11,10 +11,11 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/model/depends"
+	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 )
 
-// relabelPlanner keeps healthcheck.LiveLabels, the back-off and the dependencies up to date in running tasks, whose
+// relabelPlanner keeps healthcheck.LiveLabels, the back-off, the dependencies and the facts up to date in running tasks, whose
 // copy of them counts. It usually leaves starting tasks for later, because an update interrupts their start.
 type relabelPlanner struct{ *snapshot }
 
@@ -45,7 +46,7 @@ func (r relabelPlanner) plan() (changes []Change, next time.Time) {
 		return changes, time.Time{}
 	}
 	want, ofAll := r.withDefaults(r.Service.Spec.Annotations.Labels), append(healthcheck.LiveLabels(), LabelMaxDelay, LabelResetAfter)
-	ofCurrent := append(slices.Clone(ofAll), depends.LabelCompose)
+	ofCurrent := append(slices.Clone(ofAll), depends.LabelCompose, facts.Label)
 	for _, sl := range r.slots {
 		for _, t := range sl.live() {
 			liveLabels := ofCurrent

@@ -21,7 +21,7 @@ func restartsAfterEnd(p restart.Policy, t *api.Task) bool {
 // meant to prevent an outage. The new version may fail to stay in the foreground, so its end fails that update.
 func (s *snapshot) endsServer(sl *slot, t *api.Task) bool {
 	guarded := s.rollout.config.action == api.UpdateConfig_ROLLBACK || s.rollout.config.startFirst
-	if !guarded || !facts.MayComplete(&t.Spec) {
+	if !guarded || !facts.TaskMayComplete(t) {
 		return false
 	}
 	old := firstOf(sl.live(), s.isOutdated)
@@ -35,11 +35,11 @@ func (s *snapshot) endsServer(sl *slot, t *api.Task) bool {
 }
 
 // keepsPolicy reports whether a task need not be replaced for the restart policy of a spec.
-func keepsPolicy(t *api.Task, spec *api.TaskSpec) bool {
+func keepsPolicy(t *api.Task, spec *api.ServiceSpec) bool {
 	if t.Status.State != api.TaskStateCompleted {
-		return facts.MayComplete(&t.Spec) && spec.Restart == nil // an earlier client has deployed the same file
+		return facts.TaskMayComplete(t) && spec.Task.Restart == nil // an earlier client has deployed the same file
 	}
 	// A file has begun or ceased to wait for its completion.
-	unstated := facts.MayComplete(&t.Spec) || facts.MayComplete(spec)
-	return unstated && !RestartsCompleted(t) && !restart.Always(spec)
+	unstated := facts.TaskMayComplete(t) || facts.MayComplete(spec)
+	return unstated && !RestartsCompleted(t) && !restart.Always(&spec.Task)
 }

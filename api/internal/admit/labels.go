@@ -54,6 +54,7 @@ var serviceLabels = map[string]func(value string) string{
 	preset.Label:                        checkPreset,
 	taskopts.LabelIgnored:               checkedTogether,
 	volumeapi.LabelShared:               checkBoolean,
+	facts.Label:                         checkedTogether,
 	facts.LabelFilled:                   checkedTogether,
 	healthcheck.LabelNotReady:           checkBoolean,
 	allocator.LabelNameVIP:              checkBoolean,

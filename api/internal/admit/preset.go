@@ -36,7 +36,7 @@ type presetTarget struct {
 }
 
 // ApplyPreset writes the defaults of the service's or the cluster's preset into a spec, and removes those
-// that no longer apply. current is the service to update, nil at creation.
+// that no longer apply. It also settles the service's facts.Record. current is the service to update, nil at creation.
 func (k *Checker) ApplyPreset(spec *swarm.ServiceSpec, current *api.Service) (warnings []string) {
 	t := presetTarget{ServiceSpec: spec, current: current, cluster: k.clusterLabels()}
 	if t.wanted() {
@@ -71,32 +71,23 @@ func (t presetTarget) apply() (warnings []string) {
 		return nil // admitRuntime refuses it
 	}
 	t.Labels = maps.Clone(t.Labels) // the other specs of a deploy see these
-	overlapped := startsFirst(t.UpdateConfig)
-	if !t.wanted() && facts.DockerTimes(t.Labels) {
-		return nil
-	}
-	t.removeFilled()
-	if !t.wanted() {
-		return nil
-	}
-	complete := t.mayReplaceTasks()
+	overlapped, record := startsFirst(t.UpdateConfig), facts.OfRequest(t.ServiceSpec)
+	unset := t.removeFilled(record)
+	complete := t.wanted() && t.mayReplaceTasks()
 	if complete {
 		putLabel(&t.Labels, preset.Label, preset.Production)
 	}
-	if isJob(t.ServiceSpec) {
+	applies := t.wanted() && !isJob(t.ServiceSpec)
+	record.Filled = 0
+	record.Settle(t.ServiceSpec, t.storedSpec()) // the defaults depend on the user's own settings only
+	if applies {
+		record.Filled = t.fill(complete)
+	}
+	returns := (record.Withdrawn & record.Filled).Has(facts.UpdateOrder)
+	record.Withdrawn = unset & t.storedWithDefaults() &^ record.Filled
+	record.Settle(t.ServiceSpec, t.storedSpec())
+	if !applies {
 		return nil
-	}
-	var filled facts.Settings
-	for _, d := range presetDefaults {
-		if d.ofTasks && !complete {
-			continue
-		}
-		if d.applies(t) && d.fill(t.ServiceSpec) {
-			filled |= d.name
-		}
-	}
-	if filled != 0 {
-		putLabel(&t.Labels, facts.LabelFilled, filled.String())
 	}
 	if complete {
 		c.Healthcheck, _ = healthcheck.TightenSpec(c.Healthcheck, c.Labels)
@@ -105,29 +96,68 @@ func (t presetTarget) apply() (warnings []string) {
 		return []string{fmt.Sprintf("service %s: the preset changes its order to stop-first, because two of its tasks may now conflict: "+
 			"if they do not, set --update-order start-first again", t.Name)}
 	}
+	if returns {
+		return []string{fmt.Sprintf("service %s: the preset changes its order back to start-first: "+
+			"if two of its tasks must never run at once, set --update-order stop-first", t.Name)}
+	}
 	if complete && !t.hadPreset() {
 		return t.overruled()
 	}
 	return nil
 }
 
-// removeFilled leaves the spec with only the user's own settings.
-func (t presetTarget) removeFilled() {
-	if t.Labels[facts.LabelFilled] == "" {
-		return
+// storedSpec returns the spec of the service to update, or nil.
+func (t presetTarget) storedSpec() *api.ServiceSpec {
+	if t.current == nil {
+		return nil
 	}
+	return &t.current.Spec
+}
+
+// storedWithDefaults returns the settings for which the store has Docker's defaults if they are unset.
+func (t presetTarget) storedWithDefaults() (settings facts.Settings) {
+	if t.UpdateConfig != nil {
+		settings |= facts.UpdateOrder | facts.FailureAction
+	}
+	if t.RollbackConfig != nil {
+		settings |= facts.RollbackOrder
+	}
+	return settings
+}
+
+// fill writes the defaults that apply, and returns them. Those of the tasks need complete.
+func (t presetTarget) fill(complete bool) (filled facts.Settings) {
 	for _, d := range presetDefaults {
-		if facts.Filled(t.Labels).Has(d.name) {
-			d.remove(t.ServiceSpec)
+		if d.ofTasks && !complete {
+			continue
+		}
+		if d.applies(t) && d.fill(t.ServiceSpec) {
+			filled |= d.name
 		}
 	}
-	delete(t.Labels, facts.LabelFilled)
+	return filled
+}
+
+// removeFilled leaves the spec with only the user's own settings. It returns the others, also those withdrawn earlier.
+func (t presetTarget) removeFilled(record facts.Record) (unset facts.Settings) {
+	if record.Filled|record.Withdrawn == 0 {
+		return 0
+	}
+	for _, d := range presetDefaults {
+		if record.Filled.Has(d.name) && d.remove(t.ServiceSpec) {
+			unset |= d.name
+		}
+		if record.Withdrawn.Has(d.name) && d.reset != nil && d.reset(t.ServiceSpec) {
+			unset |= d.name
+		}
+	}
 	if u := t.UpdateConfig; u != nil && *u == (swarm.UpdateConfig{Parallelism: 1}) {
 		t.UpdateConfig = nil
 	}
 	if r := t.RollbackConfig; r != nil && *r == (swarm.UpdateConfig{Parallelism: 1, FailureAction: swarm.UpdateFailureActionPause}) {
 		t.RollbackConfig = nil
 	}
+	return unset
 }
 
 // mayReplaceTasks reports whether the preset may change the tasks' template. The cluster's preset restarts nothing,

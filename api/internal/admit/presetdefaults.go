@@ -3,6 +3,8 @@
 package admit
 
 import (
+	"maps"
+	"strings"
 	"time"
 
 	"github.com/docker/docker/api/types/swarm"
@@ -35,10 +37,10 @@ var presetDefaults = []presetDefault{
 	{facts.Eject, clusterAllows(healthcheck.LabelEject), serviceLabel(healthcheck.LabelEject, "true")},
 	{facts.NameVIP, presetTarget.wantsVirtualIP, serviceLabel(allocator.LabelNameVIP, "true")},
 	{facts.MaxDelay, always, serviceLabel(orchestrator.LabelMaxDelay, "1m")},
-	{facts.UpdateOrder, presetTarget.mayOverlap, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).Order }, swarm.UpdateOrderStartFirst)},
-	{facts.FailureAction, always, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).FailureAction }, swarm.UpdateFailureActionRollback)},
+	{facts.UpdateOrder, presetTarget.mayOverlap, choice(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).Order }, swarm.UpdateOrderStartFirst, swarm.UpdateOrderStopFirst)},
+	{facts.FailureAction, always, choice(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).FailureAction }, swarm.UpdateFailureActionRollback, swarm.UpdateFailureActionPause)},
 	{facts.UpdateMonitor, always, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.UpdateConfig).Monitor }, presetMonitor)},
-	{facts.RollbackOrder, presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *string { return &rollout(&s.RollbackConfig).Order }, swarm.UpdateOrderStartFirst)},
+	{facts.RollbackOrder, presetTarget.updatesStartFirst, choice(func(s *swarm.ServiceSpec) *string { return &rollout(&s.RollbackConfig).Order }, swarm.UpdateOrderStartFirst, swarm.UpdateOrderStopFirst)},
 	{facts.RollbackMonitor, presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.RollbackConfig).Monitor }, presetMonitor)},
 	{facts.Inherit, presetTarget.lacksProbe, probeLabel(healthcheck.LabelInherit, "auto")},
 	{facts.Recovery, presetTarget.recoversData, probeLabel(labelStartLimit, preset.RecoveryLimit)},
@@ -50,7 +52,8 @@ var presetDefaults = []presetDefault{
 // setting is one value in a spec.
 type setting struct {
 	fill    func(*swarm.ServiceSpec) bool // sets it, unless it is set or would contradict others
-	remove  func(*swarm.ServiceSpec)      // unsets it, unless it has another value
+	remove  func(*swarm.ServiceSpec) bool // unsets it, unless it has another value
+	reset   func(*swarm.ServiceSpec) bool // likewise for the value that the store makes of an unset one; nil if there is none
 	ofTasks bool                          // a change replaces them
 }
 
@@ -64,12 +67,21 @@ func field[T comparable](of func(*swarm.ServiceSpec) *T, value T) setting {
 			*of(s) = value
 			return true
 		},
-		remove: func(s *swarm.ServiceSpec) {
-			if *of(s) == value {
-				*of(s) = unset
+		remove: func(s *swarm.ServiceSpec) bool {
+			if *of(s) != value {
+				return false
 			}
+			*of(s) = unset
+			return true
 		},
 	}
+}
+
+// choice is a field for which the store has Docker's default if it is unset.
+func choice(of func(*swarm.ServiceSpec) *string, value, dockers string) setting {
+	s, shown := field(of, value), field(of, dockers)
+	s.reset = func(spec *swarm.ServiceSpec) bool { return *of(spec) == "" || shown.remove(spec) }
+	return s
 }
 
 // rollout returns the settings of updates or rollbacks, and creates Docker's if there are none.
@@ -96,10 +108,12 @@ func probeLabel(name, value string) setting {
 }
 
 func label(of func(*swarm.ServiceSpec) *map[string]string, name, value string, valid func(*swarm.ServiceSpec) bool) setting {
-	remove := func(s *swarm.ServiceSpec) {
-		if (*of(s))[name] == value {
-			delete(*of(s), name)
+	remove := func(s *swarm.ServiceSpec) bool {
+		if (*of(s))[name] != value {
+			return false
 		}
+		delete(*of(s), name)
+		return true
 	}
 	fill := func(s *swarm.ServiceSpec) bool {
 		if _, set := (*of(s))[name]; set {
@@ -169,7 +183,10 @@ func (t presetTarget) isSoleWithData() bool {
 		return false
 	}
 	if t.hadPreset() && t.keepsMounts() { // scaling must not replace tasks
-		return facts.Filled(t.current.Spec.Annotations.Labels).Has(facts.ReplaceAfter)
+		had := facts.Filled(t.current.Spec.Annotations.Labels).Has(facts.ReplaceAfter)
+		if had || t.keepsProbeLabels() {
+			return had
+		}
 	}
 	r := t.Mode.Replicated
 	return r == nil || r.Replicas == nil || *r.Replicas <= 1
@@ -179,4 +196,14 @@ func (t presetTarget) isSoleWithData() bool {
 func (t presetTarget) keepsMounts() bool {
 	old := t.current.Spec.Task
 	return old.ForceUpdate == t.TaskTemplate.ForceUpdate && len(old.GetContainer().Mounts) == len(t.TaskTemplate.ContainerSpec.Mounts)
+}
+
+// keepsProbeLabels reports whether the tasks have the same health labels as before the update.
+func (t presetTarget) keepsProbeLabels() bool {
+	ofProbe := func(labels map[string]string) map[string]string {
+		labels = maps.Clone(labels)
+		maps.DeleteFunc(labels, func(name, _ string) bool { return !strings.HasPrefix(name, healthcheck.LabelPrefix) })
+		return labels
+	}
+	return maps.Equal(ofProbe(t.current.Spec.Task.GetContainer().Labels), ofProbe(t.TaskTemplate.ContainerSpec.Labels))
 }

@@ -29,10 +29,7 @@ func allowStart(spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec) {
 	if hc == nil || len(hc.Test) < 2 || preset.In(spec.Labels) {
 		return
 	}
-	if spec.Labels == nil {
-		spec.Labels = map[string]string{}
-	}
-	facts.MarkDockerTimes(spec.Labels)
+	facts.MarkDockerTimes(spec)
 	if hc.StartPeriod != 0 || deployed == nil || deployed.Healthcheck == nil {
 		return
 	}

@@ -133,7 +133,7 @@ type alone struct {
 func (a *alone) Assign(t *api.Task) {
 	spec := t.Spec.GetContainer()
 	a.Policy, a.HasFiles, a.Inherited = nil, len(spec.Secrets)+len(spec.Configs) > 0, restart.TallyOf(t.Annotations.Labels)
-	a.Unstated = facts.MayComplete(&t.Spec)
+	a.Unstated = facts.TaskMayComplete(t)
 	if t.JobIteration == nil && t.DesiredState <= api.TaskStateRunning && !traits.OfTask(t).Roams() {
 		a.Policy = new(restart.PolicyOf(t))
 	}

@@ -3,12 +3,29 @@
 // Package facts has what satld knows about a service beyond Docker's settings, as one typed Record. No other package
 // reads or writes its stored forms.
 //
+// Label holds the facts that must outlast a change of any setting. Earlier releases know some of them only as marks in
+// those settings, so clients send the marks, and Settle writes both. Stopped and Filled are stored in their released forms
+// alone: earlier clients and managers edit these, so a second copy could only disagree.
+//
 // Rules: docs/reference/compose.md and docs/reference/health/preset.md.
 package facts
 
 import (
+	"strings"
+
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
+)
+
+// Label is satld's own record on a service, and no setting. It lists items that are separated by commas.
+const Label = "satl.facts"
+
+// The items of Label.
+const (
+	itemMigration   = "migration"
+	itemMayComplete = "may-complete"
+	itemDockerTimes = "docker-times"
+	prefixWithdrawn = "unset-" // the name of a setting follows
 )
 
 // Record has the facts about a service.
@@ -25,22 +42,101 @@ type Record struct {
 	// Filled has the settings that the preset has written into the spec. Clients send these back with an update, which
 	// may rule them out: start-first must not outlast the addition of a volume.
 	Filled Settings
-}
-
-// Of returns the record of a stored service.
-func Of(spec *api.ServiceSpec) Record {
-	r := inLabels(spec.Annotations.Labels)
-	r.MayComplete, r.Stopped = MayComplete(&spec.Task), Stopped(spec)
-	return r
+	// Withdrawn has those that the preset has taken back since, and that the store cannot leave unset. Clients send
+	// Docker's default for them, which is not the user's choice either.
+	Withdrawn Settings
 }
 
 // OfRequest returns the record of a spec of Docker's API.
 func OfRequest(spec *swarm.ServiceSpec) Record {
-	r := inLabels(spec.Labels)
-	r.MayComplete, r.Stopped = hasWindowMark(spec.TaskTemplate.RestartPolicy), requestStopped(spec)
-	return r
+	return Record{
+		Migration:   IsMigration(spec.Labels),
+		MayComplete: requestedPolicy(spec.TaskTemplate.RestartPolicy).mayComplete(spec.Labels),
+		DockerTimes: DockerTimes(spec.Labels),
+		Stopped:     requestStopped(spec),
+		Filled:      Filled(spec.Labels),
+		Withdrawn:   listedSettings(spec.Labels[Label], prefixWithdrawn),
+	}
 }
 
-func inLabels(labels map[string]string) Record {
-	return Record{Migration: IsMigration(labels), DockerTimes: DockerTimes(labels), Filled: Filled(labels)}
+// Settle writes the record into a spec that is about to be stored, in all its forms. So it restores the marks that a change
+// of a setting has overwritten, and removes those that it would turn into settings. stored is the spec so far, or nil.
+func (r Record) Settle(spec *swarm.ServiceSpec, stored *api.ServiceSpec) {
+	r.putLabels(spec)
+	if r.Migration {
+		MarkMigration(spec.Labels)
+	}
+	if r.Stopped {
+		keepStopped(spec)
+	}
+	// An earlier release may have left the mark beside other values. Its removal must not replace tasks by itself.
+	if stored == nil || storedPolicy(stored.Task.Restart) != requestedPolicy(spec.TaskTemplate.RestartPolicy) {
+		putWindowMark(spec.TaskTemplate.RestartPolicy, r.MayComplete)
+	}
+}
+
+// Choose records that the user has set some settings in an update. Only the client can tell if they keep their values.
+func Choose(spec *swarm.ServiceSpec, settings Settings) {
+	r := OfRequest(spec)
+	chosen := r
+	chosen.Filled &^= settings
+	chosen.Withdrawn &^= settings
+	if r.MayComplete && settings.Has(RestartCondition) {
+		chosen.MayComplete = false
+		putWindowMark(spec.TaskTemplate.RestartPolicy, false)
+	}
+	if chosen != r {
+		chosen.putLabels(spec)
+	}
+}
+
+// putLabels writes Label and LabelFilled.
+func (r Record) putLabels(spec *swarm.ServiceSpec) {
+	var items []string
+	if r.Migration {
+		items = append(items, itemMigration)
+	}
+	if r.MayComplete {
+		items = append(items, itemMayComplete)
+	}
+	if r.DockerTimes {
+		items = append(items, itemDockerTimes)
+	}
+	for _, name := range r.Withdrawn.names() {
+		items = append(items, prefixWithdrawn+name)
+	}
+	putLabel(spec, Label, strings.Join(items, ","))
+
+	filled := r.Filled.String()
+	if r.DockerTimes && filled == "" { // the preset implies these times
+		filled = dockerTimesMark
+	}
+	putLabel(spec, LabelFilled, filled)
+}
+
+// putLabel sets a label, or removes it if the value is "".
+func putLabel(spec *swarm.ServiceSpec, name, value string) {
+	if value == "" {
+		delete(spec.Labels, name)
+		return
+	}
+	if spec.Labels == nil {
+		spec.Labels = map[string]string{}
+	}
+	spec.Labels[name] = value
+}
+
+// IsNote reports whether a label only holds facts that change no task, and that differ between releases for an unchanged file.
+func IsNote(label, value string) bool {
+	return label == Label || label == LabelFilled && value == dockerTimesMark
+}
+
+// lists reports whether a list that is separated by commas has an item.
+func lists(list, item string) bool {
+	for listed := range strings.SplitSeq(list, ",") {
+		if listed == item {
+			return true
+		}
+	}
+	return false
 }

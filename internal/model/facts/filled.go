@@ -6,16 +6,18 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/docker/docker/api/types/swarm"
+
 	"satld/internal/model/preset"
 )
 
 // LabelFilled lists Record.Filled. Its other items are marks: see dockerTimesMark and Fit.
 const LabelFilled = preset.Label + ".filled"
 
-// dockerTimesMark is the only item of LabelFilled in a service with Record.DockerTimes that lacks the preset.
+// dockerTimesMark is the mark of Record.DockerTimes. It is the only item of LabelFilled.
 const dockerTimesMark = "compose-times"
 
-// Settings is a set of the settings that the preset can fill in.
+// Settings is a set of the settings that satld chooses unless the user does.
 type Settings uint
 
 // The settings, in the order of settingNames.
@@ -33,6 +35,9 @@ const (
 	StartLimit
 	ReadyStartLimit
 	ReplaceAfter
+
+	// RestartCondition is never listed: see Record.MayComplete.
+	RestartCondition
 )
 
 // settingNames never change, and keep their order: a spec with another list would be a new revision.
@@ -45,50 +50,35 @@ var settingNames = []string{
 func (s Settings) Has(some Settings) bool { return s&some != 0 }
 
 // String returns the value of LabelFilled.
-func (s Settings) String() string {
-	var names []string
+func (s Settings) String() string { return strings.Join(s.names(), ",") }
+
+func (s Settings) names() (names []string) {
 	for i, name := range settingNames {
 		if s.Has(1 << i) {
 			names = append(names, name)
 		}
 	}
-	return strings.Join(names, ",")
+	return names
+}
+
+// listedSettings returns the settings whose names follow a prefix in a list.
+func listedSettings(list, prefix string) (settings Settings) {
+	for item := range strings.SplitSeq(list, ",") {
+		name, fits := strings.CutPrefix(item, prefix)
+		if i := slices.Index(settingNames, name); fits && i >= 0 {
+			settings |= 1 << i
+		}
+	}
+	return settings
 }
 
 // Filled returns Record.Filled from the labels of a service, or a task's copy of them.
-func Filled(labels map[string]string) (filled Settings) {
-	for name := range strings.SplitSeq(labels[LabelFilled], ",") {
-		if i := slices.Index(settingNames, name); i >= 0 {
-			filled |= 1 << i
-		}
-	}
-	return filled
-}
+func Filled(labels map[string]string) Settings { return listedSettings(labels[LabelFilled], "") }
 
 // DockerTimes returns Record.DockerTimes from the labels of a service, or a task's copy of them.
-func DockerTimes(labels map[string]string) bool { return lists(labels[LabelFilled], dockerTimesMark) }
-
-// MarkDockerTimes gives labels without the preset, which must not be nil, Record.DockerTimes.
-func MarkDockerTimes(labels map[string]string) { labels[LabelFilled] = dockerTimesMark }
-
-// IsNote reports whether a label only holds facts that change no task.
-func IsNote(label, value string) bool { return label == LabelFilled && value == dockerTimesMark }
-
-// Put writes the set into the labels of a service, which must not be nil unless it is empty.
-func (s Settings) Put(labels map[string]string) {
-	if s == 0 {
-		delete(labels, LabelFilled)
-	} else {
-		labels[LabelFilled] = s.String()
-	}
+func DockerTimes(labels map[string]string) bool {
+	return lists(labels[Label], itemDockerTimes) || labels[LabelFilled] == dockerTimesMark
 }
 
-// lists reports whether a list that is separated by commas has an item.
-func lists(list, item string) bool {
-	for listed := range strings.SplitSeq(list, ",") {
-		if listed == item {
-			return true
-		}
-	}
-	return false
-}
+// MarkDockerTimes gives a spec without the preset the mark of Record.DockerTimes.
+func MarkDockerTimes(spec *swarm.ServiceSpec) { putLabel(spec, LabelFilled, dockerTimesMark) }

@@ -13,10 +13,10 @@ const migrationMark = depends.Itself + ":service_completed_successfully:false"
 
 // IsMigration returns Record.Migration from the labels of a service, or a task's copy of them.
 func IsMigration(labels map[string]string) bool {
-	return strings.HasPrefix(labels[depends.LabelCompose], migrationMark)
+	return lists(labels[Label], itemMigration) || strings.HasPrefix(labels[depends.LabelCompose], migrationMark)
 }
 
-// MarkMigration makes labels, which must not be nil, those of a migration.
+// MarkMigration adds the mark of Record.Migration to labels, which must not be nil.
 func MarkMigration(labels map[string]string) {
 	switch others := labels[depends.LabelCompose]; {
 	case others == "":

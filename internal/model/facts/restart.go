@@ -6,32 +6,82 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/swarm"
-	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 )
 
 // BriefRun tells a one-time command from a server, in a service that may complete. A task that exits with 0 sooner has
 // completed, as in Docker Compose. One that has run for longer is restarted.
-const BriefRun = windowMark
+const BriefRun = time.Minute
 
-// windowMark is the window of the restart policy of a service that may complete. That is on-failure, without a limit
-// of attempts. A window means nothing else without that limit, and no user would choose this value.
+// windowMark is the mark of Record.MayComplete: the window of the policy on-failure without a limit of attempts.
+// A window means nothing without that limit, and no user would choose this value.
 const windowMark = time.Minute + time.Millisecond
 
-// MayComplete returns Record.MayComplete for the template of a service or a task.
-func MayComplete(template *api.TaskSpec) bool {
-	p := template.Restart
-	if p == nil || p.Condition != api.RestartOnFailure || p.MaxAttempts != 0 {
-		return false
+// policy is the part of a restart policy that concerns the mark.
+type policy struct {
+	onFailure bool
+	attempts  uint64
+	window    time.Duration
+}
+
+func storedPolicy(p *api.RestartPolicy) policy {
+	if p == nil {
+		return policy{}
 	}
-	return p.Window.Equal(gogotypes.DurationProto(windowMark))
+	window := time.Duration(p.Window.GetSeconds())*time.Second + time.Duration(p.Window.GetNanos())
+	return policy{onFailure: p.Condition == api.RestartOnFailure, attempts: p.MaxAttempts, window: window}
 }
 
-func hasWindowMark(p *swarm.RestartPolicy) bool {
-	return p != nil && p.Window != nil && *p.Window == windowMark
+func requestedPolicy(p *swarm.RestartPolicy) (out policy) {
+	if p == nil {
+		return policy{}
+	}
+	out.onFailure = p.Condition == swarm.RestartPolicyConditionOnFailure
+	if p.MaxAttempts != nil {
+		out.attempts = *p.MaxAttempts
+	}
+	if p.Window != nil {
+		out.window = *p.Window
+	}
+	return out
 }
 
-// MarkMayComplete gives a spec without a restart policy that of a service that may complete.
+func (p policy) mayComplete(labels map[string]string) bool {
+	return p.onFailure && (p.window == windowMark || lists(labels[Label], itemMayComplete))
+}
+
+// MayComplete returns Record.MayComplete for a stored service.
+func MayComplete(spec *api.ServiceSpec) bool {
+	return storedPolicy(spec.Task.Restart).mayComplete(spec.Annotations.Labels)
+}
+
+// TaskMayComplete returns Record.MayComplete from a task's copy of its service's spec.
+func TaskMayComplete(t *api.Task) bool {
+	return storedPolicy(t.Spec.Restart).mayComplete(t.ServiceAnnotations.Labels)
+}
+
+// RestartWindow returns what the window of a restart policy means: 0 if it is only a mark.
+func RestartWindow(stored time.Duration) time.Duration {
+	if stored == windowMark {
+		return 0
+	}
+	return stored
+}
+
+// MarkMayComplete gives a spec without a restart policy the mark of Record.MayComplete.
 func MarkMayComplete(spec *swarm.ServiceSpec) {
 	spec.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionOnFailure, Window: new(windowMark)}
+}
+
+// putWindowMark adds or removes the mark. It leaves the user's own window, and adds none to the user's limit of attempts.
+func putWindowMark(p *swarm.RestartPolicy, mayComplete bool) {
+	now := requestedPolicy(p)
+	if p == nil || RestartWindow(now.window) != 0 {
+		return
+	}
+	if mayComplete && now.attempts == 0 {
+		p.Window = new(windowMark)
+	} else if now.window == windowMark {
+		p.Window = nil
+	}
 }

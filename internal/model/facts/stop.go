@@ -55,6 +55,17 @@ func Stop(spec *swarm.ServiceSpec) {
 	}
 }
 
+// keepStopped suspends the schedule that a stopped cron job has got since its stop. A job without a schedule has nothing to suspend.
+func keepStopped(spec *swarm.ServiceSpec) {
+	switch {
+	case spec.Labels[labelSavedSchedule] == "":
+	case spec.Labels[crontab.Label] == "":
+		delete(spec.Labels, labelSavedSchedule)
+	case spec.Labels[crontab.Label] != never:
+		spec.Labels[labelSavedSchedule], spec.Labels[crontab.Label] = spec.Labels[crontab.Label], never
+	}
+}
+
 // Start undoes Stop. Only a replicated service needs the number of its replicas.
 func Start(spec *swarm.ServiceSpec, replicas uint64) {
 	switch {

@@ -48,9 +48,9 @@ func PolicyOf(t *api.Task) Policy {
 		return p
 	}
 	p.Delay = Duration(r.Delay, DefaultDelay)
-	p.MayComplete = facts.MayComplete(&t.Spec)
+	p.MayComplete = facts.TaskMayComplete(t)
 	p.Max = r.MaxAttempts
-	p.Window = Duration(r.Window, 0)
+	p.Window = facts.RestartWindow(Duration(r.Window, 0))
 	if p.Window > 0 {
 		p.Max = min(p.Max, MaxWindowed)
 	}

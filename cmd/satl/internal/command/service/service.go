@@ -28,7 +28,7 @@ func AddCommands(root *cobra.Command, docker *command.DockerCli) {
 	converge.AddWaitTimeout(root, docker)
 	addRollbackTarget(root, docker)
 	leaveOrderUnset(root, docker)
-	markOrderChosen(root, docker)
+	markChosen(root, docker)
 	pinServiceImages(root, docker)
 	labelflag.AddServiceFlags(root, docker)
 }

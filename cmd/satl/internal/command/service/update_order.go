@@ -12,7 +12,6 @@ import (
 
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/cmdtree"
-	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 )
 
@@ -53,23 +52,4 @@ func (c withoutOrder) hasPreset(ctx context.Context, spec swarm.ServiceSpec) boo
 		return preset.In(spec.Labels)
 	}
 	return apiclient.ClusterHasPreset(ctx, c)
-}
-
-// markOrderChosen makes the order of `service update --update-order` the user's. The daemon sees no
-// change if the preset has filled in the same one, and would still overrule it.
-func markOrderChosen(root *cobra.Command, docker *command.DockerCli) {
-	cmdtree.RunBefore(cmdtree.Find(root, "service update"), func(cmd *cobra.Command, _ []string) error {
-		if !cmd.Flags().Changed("update-order") {
-			return nil
-		}
-		return docker.Apply(command.WithAPIClient(withChosenOrder{docker.Client()}))
-	})
-}
-
-type withChosenOrder struct{ client.APIClient }
-
-// ServiceUpdate implements client.ServiceAPIClient.
-func (c withChosenOrder) ServiceUpdate(ctx context.Context, id string, v swarm.Version, spec swarm.ServiceSpec, o swarm.ServiceUpdateOptions) (swarm.ServiceUpdateResponse, error) {
-	(facts.Filled(spec.Labels) &^ facts.UpdateOrder).Put(spec.Labels)
-	return c.APIClient.ServiceUpdate(ctx, id, v, spec, o)
 }

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package admit
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types/mount"
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/crontab"
+	"satld/internal/model/depends"
+	"satld/internal/model/facts"
+	"satld/internal/model/guess"
+	"satld/internal/model/preset"
+	"satld/internal/model/restart"
+)
+
+func policyOf(s *api.Service) restart.Policy {
+	return restart.PolicyOf(&api.Task{Spec: s.Spec.Task, ServiceAnnotations: s.Spec.Annotations})
+}
+
+func TestMarkOfNoRestartKeyIsNoSetting(t *testing.T) {
+	for name, c := range map[string]struct {
+		change      func(*swarm.ServiceSpec)
+		window      time.Duration // as stored
+		mayComplete bool
+	}{
+		"attempts":           {func(s *swarm.ServiceSpec) { s.TaskTemplate.RestartPolicy.MaxAttempts = new(uint64(3)) }, 0, true},
+		"window":             {func(s *swarm.ServiceSpec) { s.TaskTemplate.RestartPolicy.Window = new(time.Hour) }, time.Hour, true},
+		"no window":          {func(s *swarm.ServiceSpec) { s.TaskTemplate.RestartPolicy.Window = nil }, 60001 * time.Millisecond, true},
+		"condition":          {func(s *swarm.ServiceSpec) { s.TaskTemplate.RestartPolicy.Condition = "any" }, 0, false},
+		"the same condition": {func(s *swarm.ServiceSpec) { facts.Choose(s, facts.RestartCondition) }, 0, false},
+	} {
+		spec := presetSpec(t, "", "")
+		facts.MarkMayComplete(spec)
+		service, shown := storeWithPreset(t, spec, nil, nil)
+		c.change(shown)
+		service, _ = storeWithPreset(t, shown, service, nil)
+		window := restart.Duration(service.Spec.Task.Restart.Window, 0)
+		if got := policyOf(service).MayComplete; got != c.mayComplete || window != c.window {
+			t.Errorf("%s: may complete: %t, window %v", name, got, window)
+		}
+	}
+}
+
+// Release 0.6.0 has kept the mark when a user added a limit.
+func TestLeftoverMarkReplacesNoTask(t *testing.T) {
+	spec := presetSpec(t, "", "")
+	facts.MarkMayComplete(spec)
+	spec.TaskTemplate.RestartPolicy.MaxAttempts = new(uint64(3))
+	spec.TaskTemplate.Placement = &swarm.Placement{}
+	old, err := storedSpec(spec)
+	if err != nil {
+		t.Fatal(err)
+	}
+	service, _ := storeWithPreset(t, spec, &api.Service{Spec: *old}, nil)
+	if !reflect.DeepEqual(service.Spec.Task.Restart, old.Task.Restart) || policyOf(service).Window != 0 {
+		t.Errorf("the policy %v has become %v, which means %+v", old.Task.Restart, service.Spec.Task.Restart, policyOf(service))
+	}
+}
+
+func TestMigrationOutlastsNewDependencies(t *testing.T) {
+	spec := presetSpec(t, "", `"Labels":{},`)
+	facts.MarkMigration(spec.Labels)
+	service, shown := storeWithPreset(t, spec, nil, nil)
+	shown.Labels[depends.LabelCompose] = "db:service_started:false"
+	_, shown = storeWithPreset(t, shown, service, nil)
+	if got := shown.Labels[depends.LabelCompose]; got != ".:service_completed_successfully:false,db:service_started:false" {
+		t.Errorf("release 0.6.0 finds no migration in %q", got)
+	}
+}
+
+func TestDockerTimesOutlastThePreset(t *testing.T) {
+	spec := presetSpec(t, presetProbe, "")
+	facts.MarkDockerTimes(spec)
+	service, shown := storeWithPreset(t, spec, nil, nil)
+	for _, value := range []string{preset.Production, preset.None} {
+		shown.Labels[preset.Label] = value
+		service, shown = storeWithPreset(t, shown, service, nil)
+	}
+	if shown.Labels[facts.LabelFilled] != "compose-times" {
+		t.Errorf("labels %v", shown.Labels)
+	}
+}
+
+func TestStoppedJobStaysStoppedWithNewSchedule(t *testing.T) {
+	spec := presetSpec(t, "", `"Mode":{"ReplicatedJob":{}},"Labels":{"satl.schedule":"@daily"},`)
+	facts.Stop(spec)
+	service, shown := storeWithPreset(t, spec, nil, nil)
+	shown.Labels[crontab.Label] = "@hourly"
+	_, shown = storeWithPreset(t, shown, service, nil)
+	if shown.Labels[crontab.Label] != "0 0 30 2 *" {
+		t.Errorf("the stopped job has the labels %v", shown.Labels)
+	}
+	if facts.Start(shown, 0); shown.Labels[crontab.Label] != "@hourly" {
+		t.Errorf("the started job has the labels %v", shown.Labels)
+	}
+}
+
+func TestChosenValueIsNoGuess(t *testing.T) {
+	service, shown := storeWithPreset(t, presetSpec(t, presetProbe+presetVolume, ""), nil, production)
+	if !guess.In(shown.Labels).ReplaceAfter {
+		t.Fatalf("labels %v", shown.Labels)
+	}
+	facts.Choose(shown, facts.ReplaceAfter)
+	service, shown = storeWithPreset(t, shown, service, production)
+	if guess.In(shown.Labels).ReplaceAfter || shown.TaskTemplate.ContainerSpec.Labels[labelReplaceAfter] != "5m" {
+		t.Errorf("after the choice: %v", &service.Spec)
+	}
+	delete(shown.TaskTemplate.ContainerSpec.Labels, labelReplaceAfter)
+	if _, shown = storeWithPreset(t, shown, service, production); !guess.In(shown.Labels).ReplaceAfter {
+		t.Errorf("after its removal: %v", shown.Labels)
+	}
+}
+
+func TestScalingDownReplacesNoTask(t *testing.T) {
+	old, shown := storeWithPreset(t, presetSpec(t, presetProbe+presetVolume, `"Mode":{"Replicated":{"Replicas":3}},`), nil, production)
+	shown.Mode.Replicated.Replicas = new(uint64(1))
+	if scaled, _ := storeWithPreset(t, shown, old, production); scaled.Spec.Task.String() != old.Spec.Task.String() {
+		t.Errorf("the template has become %v", &scaled.Spec.Task)
+	}
+}
+
+func TestStartFirstReturnsUnlessStopFirstWasChosen(t *testing.T) {
+	for _, chosen := range []facts.Settings{0, facts.UpdateOrder} {
+		service, shown := storeWithPreset(t, presetSpec(t, presetProbe, ""), nil, production)
+		shown.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeVolume, Source: "data", Target: "/data"}}
+		service, shown = storeWithPreset(t, shown, service, production)
+		facts.Choose(shown, chosen)
+		service, shown = storeWithPreset(t, shown, service, production)
+		shown.TaskTemplate.ContainerSpec.Mounts = nil
+		warnings := presetTarget{ServiceSpec: shown, current: service}.apply()
+		warned := strings.Contains(strings.Join(warnings, "\n"), "back to start-first")
+		if want := chosen == 0; startsFirst(shown.UpdateConfig) != want || warned != want {
+			t.Errorf("chosen %q: order %s, warnings %q", chosen, shown.UpdateConfig.Order, warnings)
+		}
+	}
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package service
+
+import (
+	"context"
+	"strings"
+
+	"github.com/docker/cli/cli/command"
+	"github.com/docker/cli/opts"
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/docker/docker/client"
+	"github.com/spf13/cobra"
+
+	"satld/cmd/satl/internal/cmdtree"
+	"satld/cmd/satl/internal/labelflag"
+	"satld/internal/model/facts"
+)
+
+// The settings that satld may have chosen, by the flags and labels with which a user sets them.
+var (
+	settingsOfFlags = map[string]facts.Settings{
+		"update-order":          facts.UpdateOrder,
+		"update-failure-action": facts.FailureAction,
+		"update-monitor":        facts.UpdateMonitor,
+		"rollback-order":        facts.RollbackOrder,
+		"rollback-monitor":      facts.RollbackMonitor,
+		"restart-condition":     facts.RestartCondition,
+	}
+	settingsOfLabels = map[string]facts.Settings{
+		labelflag.LabelEject:        facts.Eject,
+		labelflag.LabelNameVIP:      facts.NameVIP,
+		"satl.restart.max-delay":    facts.MaxDelay,
+		"satl.health.inherit":       facts.Inherit,
+		"satl.health.start-limit":   facts.StartLimit | facts.Recovery,
+		"satl.health.replace-after": facts.ReplaceAfter,
+		"satl.ready.start-limit":    facts.ReadyStartLimit,
+	}
+)
+
+// markChosen makes what `service update` sets the user's. The daemon sees no change if satld has chosen the
+// same value, and would still treat it as a guess. The label flags must have been translated by then.
+func markChosen(root *cobra.Command, docker *command.DockerCli) {
+	cmdtree.RunBefore(cmdtree.Find(root, "service update"), func(cmd *cobra.Command, _ []string) error {
+		chosen := chosenBy(cmd)
+		if chosen == 0 {
+			return nil
+		}
+		return docker.Apply(command.WithAPIClient(withChosen{docker.Client(), chosen}))
+	})
+}
+
+func chosenBy(cmd *cobra.Command) (chosen facts.Settings) {
+	for flag, settings := range settingsOfFlags {
+		if cmd.Flags().Changed(flag) {
+			chosen |= settings
+		}
+	}
+	for _, flag := range []string{"label-add", "container-label-add"} {
+		for _, label := range cmd.Flags().Lookup(flag).Value.(*opts.ListOpts).GetSlice() {
+			name, _, _ := strings.Cut(label, "=")
+			chosen |= settingsOfLabels[name]
+		}
+	}
+	return chosen
+}
+
+type withChosen struct {
+	client.APIClient
+	chosen facts.Settings
+}
+
+// ServiceUpdate implements client.ServiceAPIClient.
+func (c withChosen) ServiceUpdate(ctx context.Context, id string, v swarm.Version, spec swarm.ServiceSpec, o swarm.ServiceUpdateOptions) (swarm.ServiceUpdateResponse, error) {
+	facts.Choose(&spec, c.chosen)
+	return c.APIClient.ServiceUpdate(ctx, id, v, spec, o)
+}
