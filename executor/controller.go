@@ -24,8 +24,8 @@ import (
 	"satld/image"
 	"satld/internal/host/platform"
 	"satld/internal/model/condition"
-	"satld/internal/model/facts"
 	"satld/internal/model/replica"
+	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/jail"
@@ -268,7 +268,7 @@ func (c *controller) await(ctx context.Context, ctr *Container, untilReady bool)
 		case <-ready:
 			return c.executor.backends.awaitConfirmed(ctx, ctr)
 		case <-done:
-			runsOnce := c.task().JobIteration != nil || facts.IsMigration(c.task().ServiceAnnotations.Labels)
+			runsOnce := traits.TaskLifetime(c.task()).IsJob()
 			if rec = ctr.record(); runsOnce && !rec.Failed() && !rec.StoppedForShutdown() {
 				return nil // it may have completed before the machine was shut down, and must not run twice
 			}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/model/facts"
+	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/jail"
@@ -30,7 +30,7 @@ func (c *Container) mayHold() bool {
 		return true
 	}
 	t := c.task()
-	return t.DesiredState <= api.TaskStateRunning && !facts.IsMigration(t.ServiceAnnotations.Labels) // a deploy waits for the end of that
+	return t.DesiredState <= api.TaskStateRunning && !traits.TaskLifetime(t).IsJob() // a deploy waits for the end of that
 }
 
 // holdable is mayHold for a caller without the lock.

@@ -15,6 +15,7 @@ import (
 	"satld/executor/internal/preflight"
 	"satld/executor/internal/spec"
 	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
 	"satld/jail"
 )
 
@@ -36,7 +37,7 @@ func (c *controller) preflight(ctx context.Context) error {
 // appear while they wait, such as a program that a job installs, or a disk that is mounted late.
 func (c *controller) maySucceedLiveTask() bool {
 	t := c.task()
-	if t.DesiredState != api.TaskStateReady || t.JobIteration != nil {
+	if t.DesiredState != api.TaskStateReady || traits.TaskLifetime(t).IsJob() {
 		return false
 	}
 	state := taskstate.Of(t)

@@ -9,11 +9,11 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
 	"satld/internal/model/restart"
 	"satld/internal/model/revision"
 	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 )
 
@@ -31,14 +31,14 @@ func mayMigrate(spec *api.ServiceSpec) bool {
 
 // migrates reports whether the service is a migration. It stays one if an earlier client drops the mark during a run.
 func (v View) migrates() bool {
-	if !mayMigrate(&v.Service.Spec) {
-		return false
+	if traits.LifetimeOf(&v.Service.Spec) == traits.Migration {
+		return true
 	}
-	return facts.IsMigration(v.Service.Spec.Annotations.Labels) || slices.ContainsFunc(v.Tasks, runsMigration)
+	return mayMigrate(&v.Service.Spec) && slices.ContainsFunc(v.Tasks, runsMigration)
 }
 
 func runsMigration(t *api.Task) bool {
-	return occupies(t) && facts.IsMigration(t.ServiceAnnotations.Labels)
+	return occupies(t) && traits.TaskLifetime(t) == traits.Migration
 }
 
 // mustFinish reports whether a task is a running attempt of a migration, which other planners leave alone.
@@ -57,7 +57,7 @@ func (s *snapshot) isAttempt(t *api.Task) bool {
 
 // beganAsMigration reports whether an old task is meant to end. The service may have been a server until now.
 func (s *snapshot) beganAsMigration(t *api.Task) bool {
-	if facts.IsMigration(t.ServiceAnnotations.Labels) {
+	if traits.TaskLifetime(t) == traits.Migration {
 		return true
 	}
 	version := s.specVersionOf(t)

@@ -9,8 +9,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/depends"
 	"satld/internal/model/liveness"
 	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 )
 
@@ -68,5 +70,21 @@ func (s *snapshot) isLastResort(t *api.Task) bool {
 func (s *snapshot) versionsMayMix() bool {
 	config := s.updateConfig()
 	rolling := config.startFirst || uint64(config.parallelism) < s.replicas() //nolint:gosec // it is positive
-	return rolling && len(s.jobs) == 0
+	return rolling && !s.followsJob()
+}
+
+// followsJob reports whether the service starts after a job, which may be a migration of its Compose project.
+func (s *snapshot) followsJob() bool {
+	if len(s.jobs) > 0 {
+		return true
+	}
+	labels := s.Service.Spec.Annotations.Labels
+	exists := func(name string) bool { return storepeek.ServiceNamed(s.tx, name) != nil }
+	return slices.ContainsFunc(depends.Of(labels), func(d depends.Dependency) bool {
+		if d.Condition == depends.Completed {
+			return true
+		}
+		other := storepeek.ServiceNamed(s.tx, InStack(labels, d.Name, exists))
+		return other != nil && traits.LifetimeOf(&other.Spec).IsJob()
+	})
 }

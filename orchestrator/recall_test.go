@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/condition"
+	"satld/internal/model/depends"
 )
 
 // withMissedUpdate runs a test after an update that the node of an old task has missed.
@@ -69,6 +70,16 @@ func TestRecalledTaskStaysUntilItIsNotNeeded(t *testing.T) {
 	}
 }
 
+func TestPlainDependencyDoesNotPreventRecall(t *testing.T) {
+	withMissedUpdate(t, 2, func(s *sim, old *api.Task) {
+		s.breakNewTasks()
+		s.change(labels(depends.LabelCompose, "db:service_started:false"))
+		if s.up(old.NodeID); s.wasToldToStop(old) {
+			s.t.Errorf("the last task was stopped:\n%s", s.dump())
+		}
+	})
+}
+
 func TestOrderStandsWhenANodeReturns(t *testing.T) {
 	for name, c := range map[string]struct {
 		replicas int
@@ -85,6 +96,10 @@ func TestOrderStandsWhenANodeReturns(t *testing.T) {
 		"the data may have been migrated": {2, func(s *sim, _ *api.Task) {
 			s.breakNewTasks()
 			s.change(func(spec *api.ServiceSpec) { spec.Annotations.Labels = map[string]string{LabelAfter: "migrate"} })
+		}},
+		"a Compose project may have migrated it": {2, func(s *sim, _ *api.Task) {
+			s.breakNewTasks()
+			s.change(labels(depends.LabelCompose, "migrate:service_completed_successfully:false"))
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

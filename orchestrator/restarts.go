@@ -14,6 +14,7 @@ import (
 	"satld/internal/model/restart"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
 	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
@@ -238,8 +239,8 @@ func didItsWork(t *api.Task, p restart.Policy) bool {
 	if t.Status.State != api.TaskStateCompleted || restartsAfterEnd(p, t) {
 		return false
 	}
-	// One that is never restarted and has a port was meant to keep serving.
-	return p.Condition != api.RestartOnNone || !publishes(t)
+	// One that is never restarted and has a port was meant to keep serving, unless it is a job.
+	return p.Condition != api.RestartOnNone || !publishes(t) || traits.TaskLifetime(t).IsJob()
 }
 
 func publishes(t *api.Task) bool { return t.Endpoint != nil && len(t.Endpoint.Ports) > 0 }

@@ -10,7 +10,6 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/depends"
-	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
 	"satld/internal/model/restart"
 	"satld/internal/model/revision"
@@ -77,7 +76,7 @@ func awaits(service *api.Service, own []*api.Task, node func(id string) *api.Nod
 			jobs[name] = runOf(other, tasks)
 			ready = jobs[name].complete && !jobs[name].givenUpFor(service)
 			ready = ready || jobs[name].failed() && migratedEarlier(service, other, tasks)
-		case !managed(service), facts.IsMigration(labels), endsByDesign(service, own):
+		case !managed(service), endsByDesign(service, own):
 			ready = healthy(other, outlasting(other, lasting(tasks, node), node))
 		default:
 			ready = healthy(other, lasting(tasks, node))
@@ -89,7 +88,7 @@ func awaits(service *api.Service, own []*api.Task, node func(id string) *api.Nod
 	return names, jobs
 }
 
-// endsByDesign reports whether a service is used like a job, as the migrations of Compose projects are. It
+// endsByDesign reports whether a service is a job, or is used like one. It
 // is a forecast for the next task, so it also holds before the first has run, and while one runs.
 func endsByDesign(service *api.Service, tasks []*api.Task) bool {
 	if restart.Always(&service.Spec.Task) {

@@ -11,6 +11,7 @@ import (
 	"satld/cluster/internal/volumestate"
 	"satld/internal/host/hostdir"
 	"satld/internal/host/mounttable"
+	"satld/internal/model/traits"
 	"satld/internal/store/records"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -221,7 +222,7 @@ func (b bind) followed(uses []volumestate.LocatedUse) []volumestate.LocatedUse {
 // A job may be a backup, which needs the original.
 func (b bind) readsCopies() bool {
 	provided := b.mount.ReadOnly && !b.creates()
-	return provided && b.task.JobIteration == nil && len(b.nodesWith(hostdir.Filled, hostdir.File)) > 1
+	return provided && !traits.TaskLifetime(b.task).IsJob() && len(b.nodesWith(hostdir.Filled, hostdir.File)) > 1
 }
 
 // spreads reports whether the replicas of the service are meant to have a directory on each node.

@@ -34,7 +34,7 @@ func setIdentity(service *network.Service, spec *api.ServiceSpec) {
 // them. Such an address leads to a task that is still starting, so other clients must have the virtual IP. Redis
 // turns them away by itself while it loads.
 func keepsAddresses(spec *api.ServiceSpec, d traits.Description, named bool) bool {
-	if d.Lifetime == traits.Job || !d.Pinned() || !d.Stores() {
+	if d.Lifetime.IsJob() || !d.Pinned() || !d.Stores() {
 		return false
 	}
 	if !d.Single && !d.Members {

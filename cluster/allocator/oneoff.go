@@ -17,6 +17,7 @@ import (
 	"satld/internal/model/facts"
 	"satld/internal/model/oneoff"
 	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
 	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
@@ -101,7 +102,7 @@ func placeOneOff(v allocView, s *api.Service, self string, req oneoff.Request) (
 	hasRun := hasData || replica != nil
 	elsewhere := req.Node != "" && req.Node != home
 	ownCommand := len(req.Command)+len(req.Entrypoint) == 0
-	startsServer := ownCommand && s.JobStatus == nil
+	startsServer := ownCommand && !traits.LifetimeOf(&s.Spec).IsJob()
 	if req.Spec != nil { // the tools and migrations of a Compose file have their commands there
 		startsServer = startsServer && replica != nil && replica.Status.State <= api.TaskStateRunning
 	}

@@ -30,7 +30,7 @@ func admitBackoff(spec *swarm.ServiceSpec) error {
 	case limit == 0 && spec.Labels[orchestrator.LabelResetAfter] != "":
 		return fault.Invalid("label %s needs %s", orchestrator.LabelResetAfter, name)
 	case limit == 0:
-	case isJob(spec):
+	case hasJobMode(spec):
 		return fault.Invalid("label %s requires mode replicated or global", name)
 	case p != nil && p.Condition == swarm.RestartPolicyConditionNone:
 		return fault.Invalid("label %s contradicts RestartPolicy.Condition none: nothing is restarted", name)

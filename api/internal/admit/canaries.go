@@ -25,7 +25,7 @@ func admitCanaries(spec *swarm.ServiceSpec) error {
 		return fault.Invalid("%v", err)
 	case c.Count == 0:
 		return nil
-	case isJob(spec):
+	case hasJobMode(spec):
 		return fault.Invalid("label %s is not supported for jobs", swarmspec.LabelCanaries)
 	case spec.Mode.Global != nil && port != 0:
 		return fault.Invalid("label %s cannot be used with port %d (mode host) in mode global: a canary and the old task of its node cannot share the port",

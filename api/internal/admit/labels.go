@@ -266,7 +266,7 @@ func checkAfter(value string) string {
 
 // admitScheduling refuses labels that have no effect on a service of this mode.
 func admitScheduling(spec *swarm.ServiceSpec) error {
-	job := isJob(spec)
+	job := hasJobMode(spec)
 	for _, name := range []string{jobrun.LabelSchedule, jobrun.LabelMissed, jobrun.LabelTimeout, orchestrator.LabelOverdue} {
 		if _, set := spec.Labels[name]; set && !job {
 			return fault.Invalid("label %s requires mode replicated-job or global-job", name)

@@ -17,6 +17,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/facts"
 	"satld/internal/model/preset"
+	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 )
 
@@ -77,7 +78,7 @@ func (t presetTarget) apply() (warnings []string) {
 	if complete {
 		putLabel(&t.Labels, preset.Label, preset.Production)
 	}
-	applies := t.wanted() && !isJob(t.ServiceSpec)
+	applies := t.wanted() && !hasJobMode(t.ServiceSpec)
 	record.Filled = 0
 	record.Settle(t.ServiceSpec, t.storedSpec()) // the defaults depend on the user's own settings only
 	if applies {
@@ -192,9 +193,9 @@ func (t presetTarget) overruled() []string {
 	return []string{fmt.Sprintf("service %s keeps its own settings for updates: the preset would use %s", t.Name, strings.Join(flags, " "))}
 }
 
-func isJob(spec *swarm.ServiceSpec) bool {
-	return spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil
-}
+// hasJobMode reports whether a service has numbered runs instead of rollouts, so that other settings apply. A
+// migration has rollouts, and keeps its preset: a change of its tasks would run it again.
+func hasJobMode(spec *swarm.ServiceSpec) bool { return traits.RequestLifetime(spec) == traits.JobMode }
 
 // putLabel sets a label in a map, which may be nil.
 func putLabel(labels *map[string]string, name, value string) {

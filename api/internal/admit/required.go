@@ -12,6 +12,7 @@ import (
 
 	"satld/cluster/objects"
 	"satld/healthcheck"
+	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
@@ -32,7 +33,7 @@ func (k *Checker) dependents(planned ...swarm.ServiceSpec) dependents {
 	for _, s := range objects.Services(k.Cluster) {
 		d := dependent{
 			name: s.Spec.Annotations.Name, stack: s.Spec.Annotations.Labels[stackLabel], required: requiredBy(&s.Spec),
-			job: s.Spec.GetReplicatedJob() != nil || s.Spec.GetGlobalJob() != nil,
+			job: traits.LifetimeOf(&s.Spec).IsJob(),
 		}
 		if fallback := objects.Fallback(k.Cluster, s); fallback != nil { // an automatic rollback restores it without admission
 			d.required = append(d.required, requiredBy(fallback)...)
@@ -51,7 +52,7 @@ func requiredBy(spec *api.ServiceSpec) []string {
 }
 
 func dependentOf(spec *swarm.ServiceSpec) dependent {
-	d := dependent{name: spec.Name, stack: spec.Labels[stackLabel], job: spec.Mode.ReplicatedJob != nil || spec.Mode.GlobalJob != nil}
+	d := dependent{name: spec.Name, stack: spec.Labels[stackLabel], job: traits.RequestLifetime(spec).IsJob()}
 	if c := spec.TaskTemplate.ContainerSpec; c != nil {
 		d.required = swarmspec.Required(spec.Labels, c.Labels)
 	}
@@ -99,7 +100,7 @@ func admitRequires(spec *swarm.ServiceSpec) error {
 		case !set:
 		case wrong != "":
 			return fault.Invalid("label %s %s", healthcheck.LabelRequires, wrong)
-		case dependentOf(spec).job:
+		case hasJobMode(spec):
 			return fault.Invalid("label %s is not supported for jobs", healthcheck.LabelRequires)
 		}
 	}

@@ -188,7 +188,7 @@ func singleReplicaWarnings(spec *swarm.ServiceSpec, profile healthcheck.Profile)
 	m := spec.Mode
 	switch {
 	case profile != healthcheck.Automatic && profile != healthcheck.Manual && profile != healthcheck.Gate:
-	case m.Global != nil, m.ReplicatedJob != nil, m.GlobalJob != nil, m.Replicated != nil && m.Replicated.Replicas != nil && *m.Replicated.Replicas != 1:
+	case m.Global != nil, traits.RequestLifetime(spec).IsJob(), m.Replicated != nil && m.Replicated.Replicas != nil && *m.Replicated.Replicas != 1:
 	case spec.UpdateConfig != nil && spec.UpdateConfig.Order != "":
 	case traits.OfRequest(spec).Overlap != traits.Freely, canariesOf(spec.Labels).Count > 0:
 	default:
@@ -201,7 +201,7 @@ func singleReplicaWarnings(spec *swarm.ServiceSpec, profile healthcheck.Profile)
 // sharedVolumeWarning warns if order start-first runs two tasks with the same data.
 func sharedVolumeWarning(spec *swarm.ServiceSpec) string {
 	data, writes := traits.OfRequest(spec).Written()
-	if !writes || isJob(spec) || !startsFirst(spec.UpdateConfig) && !startsFirst(spec.RollbackConfig) {
+	if !writes || traits.RequestLifetime(spec).IsJob() || !startsFirst(spec.UpdateConfig) && !startsFirst(spec.RollbackConfig) {
 		return ""
 	}
 	return fmt.Sprintf("service %s: with order start-first, an update runs two tasks with %s at the same time, which damages most databases: "+

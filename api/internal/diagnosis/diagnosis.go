@@ -271,7 +271,7 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 	case s.completed:
 	case interrupted(t):
 		return of(s.failingSince, in.interruption)
-	case in.Silent[t.ID] && isAttempt(t):
+	case in.Silent[t.ID] && traits.TaskLifetime(t).IsJob():
 		return in.runningJob(t)
 	case in.Silent[t.ID]:
 		return of(cmp.Or(downSince(in.Nodes[t.NodeID]), in.Now), in.nodeLost) // it is not known when it last answered
@@ -294,7 +294,7 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 		return trouble{explain: func() *satl.Problem { return in.slotFailure(s) }, since: s.failingSince}
 	case awaits:
 		wait := of(created(t), in.waiting)
-		wait.tentative = in.followsOthers(s) || t.JobIteration != nil && in.Now.Sub(created(t)) < stepLimit // as in any deploy with a migration
+		wait.tentative = in.followsOthers(s) || traits.TaskLifetime(t).IsJob() && in.Now.Sub(created(t)) < stepLimit // as in any deploy with a migration
 		return wait
 	case running && ignoresVerdict(t) && in.Evidence[t.ID].Failing() && in.Evidence[t.ID].Unhealthy:
 		return of(status, in.probeProblem)

@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
+	"satld/internal/model/traits"
 )
 
 // adviseForStack names the key of a Compose file in the problem of a task that is restarted after exit code 0. p may be nil.
@@ -25,7 +26,7 @@ func (in Input) adviseForStack(p *satl.Problem) {
 // endedServer returns the trouble of a service that publishes a port, and all of whose tasks have completed.
 func (in Input) endedServer(t *api.Task) trouble {
 	e := in.Service.Endpoint
-	if e == nil || len(e.Ports) == 0 || in.Service.JobStatus != nil {
+	if e == nil || len(e.Ports) == 0 || traits.LifetimeOf(&in.Service.Spec).IsJob() {
 		return trouble{}
 	}
 	return troubleWith(in.about(t, &satl.Problem{

@@ -14,6 +14,7 @@ import (
 	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/internal/model/software"
+	"satld/internal/model/traits"
 	"satld/swarmspec"
 )
 
@@ -22,7 +23,7 @@ import (
 func (in Input) hiddenFromPeers(all iter.Seq[*api.Service]) bool {
 	spec := &in.Service.Spec
 	_, decided := spec.Annotations.Labels[healthcheck.LabelNotReady]
-	if decided || in.Service.JobStatus != nil || spec.Task.GetContainer() == nil {
+	if decided || traits.LifetimeOf(spec).IsJob() || spec.Task.GetContainer() == nil {
 		return false
 	}
 	if len(in.Tasks) == 0 || slices.ContainsFunc(in.Tasks, in.serves) {

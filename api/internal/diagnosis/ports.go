@@ -14,6 +14,7 @@ import (
 	"satld/cluster/objects"
 	"satld/internal/host/platform"
 	"satld/internal/model/condition"
+	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/orchestrator"
@@ -27,7 +28,7 @@ const wrongAddressLimit = 30 * time.Second
 // closedMatters reports whether the closed ports of a task look like a mistake, and not like ports that it
 // opens on demand or does not use. r may be nil.
 func closedMatters(t *api.Task, r *condition.Ports) bool {
-	if r == nil || len(r.Closed) == 0 || t.JobIteration != nil {
+	if r == nil || len(r.Closed) == 0 || traits.TaskLifetime(t).IsJob() {
 		return false
 	}
 	// With these rights it may pass packets on, which needs no socket.
@@ -156,7 +157,7 @@ func (in Input) portNotes(slots []slot) (notes []satl.Note) {
 		}
 	}
 	for _, s := range slots {
-		if r := condition.Of(s.task).Ports; r != nil && len(r.Closed) > 0 && s.serving > 0 && s.task.JobIteration == nil && !closedMatters(s.task, r) {
+		if r := condition.Of(s.task).Ports; r != nil && len(r.Closed) > 0 && s.serving > 0 && !traits.TaskLifetime(s.task).IsJob() && !closedMatters(s.task, r) {
 			return append(notes, satl.Note{Kind: satl.PortUnused, Text: leadsTo(r.Closed[0]), Advice: "Unless the application opens it on demand, remove the port."})
 		}
 	}

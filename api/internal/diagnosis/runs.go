@@ -10,8 +10,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
-	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
+	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
 )
@@ -96,14 +96,9 @@ func (in Input) runningJob(t *api.Task) trouble {
 	return trouble{since: since, explain: func() *satl.Problem { return in.about(t, p) }}
 }
 
-// isAttempt reports whether a task belongs to a job, or to the migration of a Compose project.
-func isAttempt(t *api.Task) bool {
-	return t.JobIteration != nil || facts.IsMigration(t.ServiceAnnotations.Labels)
-}
-
 // earlierRun returns a task of an earlier run that a job's task waits for, or nil.
 func (in Input) earlierRun(t *api.Task) *api.Task {
-	if !isAttempt(t) {
+	if !traits.TaskLifetime(t).IsJob() {
 		return nil
 	}
 	for _, o := range in.Tasks {

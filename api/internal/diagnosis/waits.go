@@ -17,6 +17,7 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
+	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/orchestrator"
@@ -42,7 +43,7 @@ func (in Input) waitOf(s slot) trouble {
 		return in.preparing(t)
 	case state == api.TaskStateStarting:
 		return in.starting(t)
-	case state == api.TaskStateRunning && t.JobIteration != nil:
+	case state == api.TaskStateRunning && traits.TaskLifetime(t).IsJob():
 		return in.runningJob(t)
 	case state == api.TaskStateRunning && condition.Of(t).FileLimit > 0:
 		return troubleWith(in.about(t, in.outOfFiles(t)))
@@ -52,7 +53,7 @@ func (in Input) waitOf(s slot) trouble {
 		return trouble{explain: func() *satl.Problem { return in.about(t, in.overloaded(t)) }, since: entered(t)}
 	case state == api.TaskStateRunning:
 		return in.closedPorts(t)
-	case t.DesiredState == api.TaskStateReady && state == api.TaskStateReady && s.serving > 0 && !isAttempt(t):
+	case t.DesiredState == api.TaskStateReady && state == api.TaskStateReady && s.serving > 0 && !traits.TaskLifetime(t).IsJob():
 		return trouble{} // it waits for its turn, which is the rollout's matter
 	}
 	if earlier := in.earlierRun(t); earlier != nil {

@@ -13,6 +13,7 @@ import (
 	"satld/api/satl"
 	"satld/internal/model/condition"
 	"satld/internal/model/jobrun"
+	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/loop"
 	"satld/orchestrator"
@@ -33,7 +34,7 @@ type crashes struct {
 
 // crashed reports whether a FAILED task is an attempt of a job, or has served and then failed by its own fault.
 func crashed(t *api.Task) bool {
-	if t.JobIteration != nil {
+	if traits.TaskLifetime(t).IsJob() {
 		return jobrun.Failed(t)
 	}
 	return orchestrator.EndedByItself(t) && orchestrator.Served(t) && !condition.Of(t).Excused()

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/host/hostdir"
+	"satld/internal/model/traits"
 	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
 	"satld/swarmspec"
@@ -54,7 +55,7 @@ type Use struct {
 type Replica struct {
 	Service string // by name
 	Source  string // as in the spec, with its templates
-	Slot    uint64 `json:",omitempty"` // 0 for all tasks of a job
+	Slot    uint64 `json:",omitempty"` // 0 for all tasks with a job mode
 	Node    string `json:",omitempty"` // instead of a slot, if the service is global
 }
 
@@ -62,13 +63,13 @@ type Replica struct {
 func UseOf(s *api.Service, t *api.Task, m api.Mount, n *api.Node) Use {
 	u := Use{
 		Replica: Replica{Service: t.ServiceAnnotations.Name, Source: path.Clean(m.Source)},
-		Path:    SourceOn(m, t, n), Job: t.JobIteration != nil,
+		Path:    SourceOn(m, t, n), Job: traits.TaskLifetime(t).IsJob(),
 		Stack: t.ServiceAnnotations.Labels[swarmspec.LabelStack], ServiceID: t.ServiceID, TaskID: t.ID,
 	}
 	global := s != nil && (s.Spec.GetGlobal() != nil || s.Spec.GetGlobalJob() != nil)
 	if global {
 		u.Node = n.ID
-	} else if !u.Job {
+	} else if t.JobIteration == nil {
 		u.Slot = t.Slot
 	}
 	return u

@@ -128,13 +128,13 @@ type alone struct {
 	Next      restart.Tally   // Own, once the restart has happened that it waits for
 }
 
-// Assign takes the policy and the budget from a task. Jobs are SwarmKit's. A volume that the successor can mount
+// Assign takes the policy and the budget from a task. Only the leader repeats a job. A volume that the successor can mount
 // on another node may have that writer already.
 func (a *alone) Assign(t *api.Task) {
 	spec := t.Spec.GetContainer()
 	a.Policy, a.HasFiles, a.Inherited = nil, len(spec.Secrets)+len(spec.Configs) > 0, restart.TallyOf(t.Annotations.Labels)
 	a.Unstated = facts.TaskMayComplete(t)
-	if t.JobIteration == nil && t.DesiredState <= api.TaskStateRunning && !traits.OfTask(t).Roams() {
+	if d := traits.OfTask(t); !d.Lifetime.IsJob() && t.DesiredState <= api.TaskStateRunning && !d.Roams() {
 		a.Policy = new(restart.PolicyOf(t))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"satld/internal/model/deploys"
 	"satld/internal/model/facts"
 	"satld/internal/model/revision"
+	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
 )
@@ -79,7 +80,7 @@ func noteDropped(d, old *deploys.Deploy) error {
 // spareMigrations keeps a deploy from replacing a dependency under a migration that is running.
 func (s *Stack) spareMigrations(d *deploys.Deploy, graph depends.Graph) {
 	for name, svc := range s.live {
-		if !facts.IsMigration(svc.Spec.Annotations.Labels) || stops(d.Item(name), svc) {
+		if traits.LifetimeOf(&svc.Spec) != traits.Migration || stops(d.Item(name), svc) {
 			continue
 		}
 		for t := range storepeek.EachTaskOf(s.tx, svc.ID) {
@@ -133,7 +134,7 @@ func (s *Stack) Overtaken(d *deploys.Deploy) string {
 			return "service " + it.Name + " was removed"
 		case now.ID != it.Known.ID, s.updatedSince(it.Name, it.Known.Revision):
 			return "another update of service " + it.Name + " has replaced this one"
-		case now.Revision > it.Known.Revision && isJob(&s.live[it.Name].Spec):
+		case now.Revision > it.Known.Revision && hasJobMode(&s.live[it.Name].Spec):
 			return "job " + it.Name + " was rolled back" // which starts no run, so the job would count as completed
 		}
 	}

@@ -100,7 +100,7 @@ func (s *Stack) before(it *deploys.Item) deploys.Before {
 func (s *Stack) enforced(it, dependency *deploys.Item) bool {
 	other, exists := s.live[dependency.Name]
 	switch {
-	case isJob(dependency.Spec.ServiceSpec): // updates wait for it too
+	case hasJobMode(dependency.Spec.ServiceSpec): // updates wait for it too
 		return true
 	case !exists:
 		return it.Known.ID == ""

@@ -13,6 +13,7 @@ import (
 	"satld/internal/model/jobrun"
 	"satld/internal/model/restart"
 	"satld/internal/model/revision"
+	"satld/internal/model/traits"
 	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/loop"
@@ -57,7 +58,7 @@ func (s *Stack) outcomeOf(name string) revision.Outcome {
 	if own == nil {
 		return revision.Superseded
 	}
-	ends, rollback := m.OneOff || isJob(own.Spec), r.rollsBack()
+	ends, rollback := m.OneOff || traits.LifetimeOf(own.Spec).IsJob(), r.rollsBack()
 	switch {
 	case ends && rollback, ends && !m.Changed, jobrun.Scheduled(own.Spec):
 		return revision.Completed // its runs are not part of this release
@@ -117,7 +118,7 @@ func (s *Stack) ahead() []string {
 	r := s.Current()
 	return slices.DeleteFunc(s.novelties(), func(name string) bool {
 		spec := s.Spec(r, name)
-		migrates := r.Services[name].OneOff || isJob(spec)
+		migrates := r.Services[name].OneOff || traits.LifetimeOf(spec).IsJob()
 		if migrates && !jobrun.Scheduled(spec) {
 			return true
 		}
@@ -140,9 +141,9 @@ func (s *Stack) novelties() []string {
 	})
 }
 
-// ranOnce reports whether a service that is no job has ended like one: its last task has exited with 0, and is not restarted.
+// ranOnce reports whether a service without a job mode has ended like one: its last task has exited with 0, and is not restarted.
 func (s *Stack) ranOnce(svc service) bool {
-	if restart.Always(&svc.Spec.Task) || isJob(&svc.Spec) {
+	if restart.Always(&svc.Spec.Task) || hasJobMode(&svc.Spec) {
 		return false
 	}
 	tasks := storepeek.TasksOf(s.tx, svc.ID)
@@ -155,9 +156,8 @@ func (s *Stack) ranOnce(svc service) bool {
 	return slices.MaxFunc(tasks, records.OldestFirst).Status.State == api.TaskStateCompleted
 }
 
-func isJob(spec *api.ServiceSpec) bool {
-	return spec.GetReplicatedJob() != nil || spec.GetGlobalJob() != nil
-}
+// hasJobMode reports whether a spec can be written without starting a run. That of a migration cannot.
+func hasJobMode(spec *api.ServiceSpec) bool { return traits.LifetimeOf(spec) == traits.JobMode }
 
 // active reports whether a task runs or is going to.
 func active(t *api.Task) bool {

@@ -14,7 +14,6 @@ import (
 
 	"satld/internal/model/depends"
 	"satld/internal/model/deploys"
-	"satld/internal/model/facts"
 	"satld/internal/model/revision"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
@@ -58,11 +57,11 @@ func (s *Stack) planReturn(p *Rollback, spec *api.ServiceSpec, oneOff bool) {
 	name := spec.Annotations.Name
 	svc, exists := s.live[name]
 	same := exists && equivalent(spec, &svc.Spec)
-	oneOff = oneOff || facts.IsMigration(spec.Annotations.Labels) // it may have been deployed without its clients
+	oneOff = oneOff || traits.LifetimeOf(spec).IsJob() // a migration may have been deployed without its clients
 	switch {
-	case same && (oneOff || isJob(spec)):
+	case same && oneOff:
 	case same && svc.history.Current().Outcome != revision.Failed:
-	case oneOff && !isJob(spec):
+	case oneOff && !hasJobMode(spec):
 		p.Abandons = append(p.Abandons, name)
 		p.Notes = append(p.Notes, fmt.Sprintf("service %s is left as it is: it runs once, and a rollback would run it again", name))
 	default:
@@ -131,7 +130,7 @@ func (s *Stack) jobsOfReturning(d *deploys.Deploy) map[string]*api.ServiceSpec {
 		}
 		for _, name := range s.awaitedBy(d, it, undone) {
 			spec := s.Spec(release, name)
-			if spec != nil && isJob(spec) && s.revisionOf(release, name).Outcome != revision.Failed {
+			if spec != nil && hasJobMode(spec) && s.revisionOf(release, name).Outcome != revision.Failed {
 				jobs[name] = spec
 			}
 		}
@@ -169,7 +168,7 @@ func (s *Stack) releaseOf(name string, spec *api.ServiceSpec, upTo uint64) *Rele
 // undoTargets returns the releases from which jobsOfReturning would take the jobs.
 func (s *Stack) undoTargets() (all []*Release) {
 	for name, svc := range s.live {
-		if stable := svc.history.Stable(); stable != nil && !isJob(stable.Spec) {
+		if stable := svc.history.Stable(); stable != nil && !hasJobMode(stable.Spec) {
 			all = append(all, s.releaseOf(name, stable.Spec, math.MaxUint64))
 		}
 	}
@@ -206,7 +205,7 @@ func (s *Stack) chooseTarget(number uint64) (*Release, error) {
 // planRemoval decides about a service that the release lacks.
 func (s *Stack) planRemoval(p *Rollback, name string) {
 	svc := s.live[name]
-	ends := isJob(&svc.Spec) || facts.IsMigration(svc.Spec.Annotations.Labels) || s.Current().Services[name].OneOff
+	ends := traits.LifetimeOf(&svc.Spec).IsJob() || s.Current().Services[name].OneOff
 	runs := slices.ContainsFunc(storepeek.TasksOf(s.tx, svc.ID), running)
 	switch {
 	case ends && runs:

@@ -28,7 +28,7 @@ type Spec struct {
 	Restart         *api.RestartPolicy
 	HostPort        uint32 // the first fixed port of mode host
 	PerNode         uint64 // the limit of replicas
-	Job             bool
+	JobMode         bool
 	Global          bool
 	Several         bool  // it is global, or has more than one replica
 	StartFirst      *bool // in updates; nil if that is unknown
@@ -48,7 +48,7 @@ type Seen struct {
 // OfTask describes a task by its own copy of the spec.
 func OfTask(t *api.Task) Description {
 	spec := FromTemplate(&t.Spec)
-	spec.Labels, spec.Job = t.ServiceAnnotations.Labels, t.JobIteration != nil
+	spec.Labels, spec.JobMode = t.ServiceAnnotations.Labels, t.JobIteration != nil
 	spec.Global = t.Slot == 0
 	if t.Endpoint != nil {
 		spec.HostPort = hostPort(t.Endpoint.Ports)
@@ -110,7 +110,7 @@ func FromTemplate(t *api.TaskSpec) Spec {
 func FromStore(s *api.ServiceSpec) Spec {
 	spec := FromTemplate(&s.Task)
 	spec.Labels = s.Annotations.Labels
-	spec.Job = s.GetReplicatedJob() != nil || s.GetGlobalJob() != nil
+	spec.JobMode = hasJobMode(s)
 	spec.Global = s.GetGlobal() != nil
 	spec.Several = spec.Global || s.GetReplicated() != nil && s.GetReplicated().Replicas > 1
 	spec.StartFirst = new(s.Update != nil && s.Update.Order == api.UpdateConfig_START_FIRST)
@@ -131,7 +131,7 @@ func hostPort(ports []*api.PortConfig) uint32 {
 
 // FromRequest reads a spec of Docker's API, which need not be valid.
 func FromRequest(s *swarm.ServiceSpec) Spec {
-	spec := Spec{Labels: s.Labels, Job: s.Mode.ReplicatedJob != nil || s.Mode.GlobalJob != nil}
+	spec := Spec{Labels: s.Labels, JobMode: s.Mode.ReplicatedJob != nil || s.Mode.GlobalJob != nil}
 	spec.Global, spec.Several = s.Mode.Global != nil, s.Mode.Global != nil
 	spec.StartFirst = new(s.UpdateConfig != nil && s.UpdateConfig.Order == swarm.UpdateOrderStartFirst)
 	if r := s.Mode.Replicated; r != nil && r.Replicas != nil {

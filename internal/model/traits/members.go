@@ -14,7 +14,7 @@ const MemberPatience = 10 * time.Minute
 
 // hasMembers reports whether each slot writes to data that no other has. That of a global service belongs to its node.
 func (d Description) hasMembers(spec Spec) bool {
-	if spec.Job || spec.Global {
+	if d.Lifetime.IsJob() || spec.Global {
 		return false
 	}
 	return slices.ContainsFunc(d.Data, func(data Data) bool {

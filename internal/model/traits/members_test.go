@@ -25,7 +25,7 @@ func TestMembersHaveDataOfTheirOwn(t *testing.T) {
 		"settings for each slot":    {Spec{Mounts: mounts(bind, "/etc/app{{.Task.Slot}}", true)}, false},
 		"a proxy's logs":            {Spec{Mounts: mounts(bind, "/srv/logs", false), PerNode: 1}, false},
 		"a global agent":            {Spec{Mounts: mounts(volume, "db{{.Task.Slot}}", false), Global: true}, false},
-		"a job":                     {Spec{Mounts: mounts(volume, "db{{.Task.Slot}}", false), Job: true}, false},
+		"a job":                     {Spec{Mounts: mounts(volume, "db{{.Task.Slot}}", false), JobMode: true}, false},
 	} {
 		if got := Describe(c.spec, Seen{}).Members; got != c.want {
 			t.Errorf("%s: members %v, want %v", name, got, c.want)

@@ -48,8 +48,10 @@ func (d Description) String() string {
 		parts = append(parts, "a new task gets "+preset.RecoveryLimit+" to start")
 	}
 	switch d.Lifetime {
-	case Job:
+	case JobMode:
 		parts[0] = "it runs to its end, because it is a job"
+	case Migration:
+		parts[0] = "it runs to its end, because it is a migration"
 	case NeverRestarted:
 		parts = append(parts, "it runs once, because it is never restarted")
 	case HasCompleted:

@@ -11,8 +11,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/moby/swarmkit/v2/api"
-
 	"satld/internal/model/facts"
 	"satld/internal/model/replica"
 	"satld/internal/model/taskopts"
@@ -76,17 +74,6 @@ const (
 	ChosenStartFirst // by the user, also with canaries; it overrules Overlap
 )
 
-// Lifetime says whether tasks are meant to end, and why.
-type Lifetime int
-
-// The lifetimes.
-const (
-	Lasting        Lifetime = iota
-	Job                     // by its mode
-	NeverRestarted          // by its restart policy
-	HasCompleted            // a task has exited with 0, which its policy accepts
-)
-
 // Describe returns the description of a service. It is a pure function.
 func Describe(spec Spec, seen Seen) Description {
 	d := Description{Data: dataOf(spec, seen), Lifetime: lifetimeOf(spec, seen), Single: !spec.Several}
@@ -131,6 +118,8 @@ func (d Description) orderOf(spec Spec) Order {
 	switch {
 	case spec.StartFirst == nil:
 		return UnknownOrder
+	case d.Lifetime == Migration: // a run waits for the end of the one before it
+		return StopFirst
 	case spec.Labels[LabelCanaries] != "":
 		return ChosenStartFirst
 	case !*spec.StartFirst:
@@ -141,20 +130,6 @@ func (d Description) orderOf(spec Spec) Order {
 		return StopFirst
 	}
 	return PresetStartFirst
-}
-
-func lifetimeOf(spec Spec, seen Seen) Lifetime {
-	switch {
-	case spec.Job:
-		return Job
-	case spec.Restart == nil, spec.Restart.Condition == api.RestartOnAny:
-		return Lasting
-	case spec.Restart.Condition == api.RestartOnNone:
-		return NeverRestarted
-	case seen.Completed:
-		return HasCompleted
-	}
-	return Lasting
 }
 
 // Held returns the first hold of one of the kinds.
@@ -196,11 +171,8 @@ func (d Description) AllowsStandIn() bool { return d.Overlap != Never && !d.Pinn
 // MustStopFirst reports whether a task has data that the order in its spec knows nothing of.
 func (d Description) MustStopFirst() bool { return d.Has(WritesUnnamed) }
 
-// RunsOnce reports whether tasks are meant to end.
-func (d Description) RunsOnce() bool { return d.Lifetime != Lasting }
-
 // KeepsReplica reports whether the service can have a replica.ID.
-func (d Description) KeepsReplica() bool { return d.Lifetime != Job && d.Order != ChosenStartFirst }
+func (d Description) KeepsReplica() bool { return d.Lifetime != JobMode && d.Order != ChosenStartFirst }
 
 func first[T any](all []T, fits func(T) bool) (found T, ok bool) {
 	if i := slices.IndexFunc(all, fits); i >= 0 {

@@ -72,7 +72,7 @@ func TestString(t *testing.T) {
 		want string
 	}{
 		{spec: Spec{StartFirst: new(false)}, want: "updates interrupt it, because its update order is stop-first"},
-		{spec: Spec{Job: true}, want: "it runs to its end, because it is a job"},
+		{spec: Spec{JobMode: true}, want: "it runs to its end, because it is a job"},
 		{spec: Spec{Restart: &api.RestartPolicy{Condition: api.RestartOnNone}}, want: "it runs once, because it is never restarted"},
 		{spec: Spec{HostPort: 53}, want: "two of its tasks would conflict, because it has port 53 of its node"},
 		{
@@ -103,7 +103,7 @@ func TestTakesFrom(t *testing.T) {
 		"renamed":            {next: data, other: data, want: true},
 		"has always shared":  {next: data, other: data, before: data},
 		"reader":             {next: Spec{Mounts: readOnly(volume("data", "", ""))}, other: data},
-		"job":                {next: Spec{Mounts: data.Mounts, Job: true}, other: data},
+		"job":                {next: Spec{Mounts: data.Mounts, JobMode: true}, other: data},
 		"chosen start-first": {next: Spec{Mounts: data.Mounts, StartFirst: new(true)}, other: data},
 		"subpath":            {next: Spec{Mounts: volume("data", "a", "")}, other: data, want: true},
 		"two subpaths":       {next: Spec{Mounts: volume("data", "a", "")}, other: Spec{Mounts: volume("data", "b", "")}},

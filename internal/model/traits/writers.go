@@ -44,7 +44,7 @@ func (d Description) Writes(data Data) bool {
 // TakesFrom returns the data of another service that this one begins to write to, and that may not bear two writers.
 // before describes this service as it has run so far, and is zero for a new one.
 func (d Description) TakesFrom(other, before Description) (taken []Data) {
-	if d.Lifetime == Job || other.Lifetime == Job {
+	if d.Lifetime.IsJob() || other.Lifetime.IsJob() {
 		return nil // a backup or a migration works beside its server
 	}
 	if d.Order == ChosenStartFirst || other.Order == ChosenStartFirst {

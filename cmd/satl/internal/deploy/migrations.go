@@ -9,7 +9,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/internal/model/depends"
-	"satld/internal/model/facts"
+	"satld/internal/model/traits"
 )
 
 // repeatMigrations marks the migrations that depend on a new service, directly or not. After `down -v db`, their work is gone.
@@ -18,7 +18,7 @@ func (p *Plan) repeatMigrations(ctx context.Context) error {
 	for _, s := range p.Services { // in the start order
 		usesNew := slices.ContainsFunc(s.After, func(d depends.Dependency) bool { return affected[d.Name] })
 		affected[s.Name] = s.Before == nil || usesNew
-		if s.Before == nil || !usesNew || !facts.IsMigration(s.declared.Labels) {
+		if s.Before == nil || !usesNew || traits.RequestLifetime(&s.declared) != traits.Migration {
 			continue
 		}
 		tasks, err := p.daemon.liveTasks(ctx, s.Before)

@@ -23,7 +23,7 @@ func (p *Plan) identifyReplicas(ctx context.Context, renew func(service string) 
 			return err
 		}
 		before := s.Before
-		s.renewed = renew != nil && renew(s.Key()) && traits.OfRequest(&s.declared).Lifetime != traits.Job
+		s.renewed = renew != nil && renew(s.Key()) && traits.OfRequest(&s.declared).Lifetime != traits.JobMode
 		if s.renewed {
 			before = nil
 		}

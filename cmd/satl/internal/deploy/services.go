@@ -12,6 +12,7 @@ import (
 
 	"satld/api/satl"
 	"satld/internal/model/depends"
+	"satld/internal/model/traits"
 	"satld/internal/util/escape"
 )
 
@@ -132,7 +133,7 @@ func (p *Plan) foresee(ctx context.Context, s *Service) (satl.Preview, error) {
 	preview, err := p.Preview(ctx, s)
 	s.replaced = preview.Restarts
 	follows := slices.ContainsFunc(s.After, func(d depends.Dependency) bool { return d.Restart && p.named(d.Name)[0].replaced })
-	lasts := !s.OneOff && s.Before.JobStatus == nil
+	lasts := !s.OneOff && !traits.RequestLifetime(&s.declared).IsJob()
 	startsAgain := follows && lasts || s.repeated
 	if err == nil && startsAgain && !preview.Restarts {
 		s.recreated = true

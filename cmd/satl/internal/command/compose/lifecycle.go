@@ -25,6 +25,7 @@ import (
 	"satld/internal/model/crontab"
 	"satld/internal/model/facts"
 	"satld/internal/model/progress"
+	"satld/internal/model/traits"
 	"satld/internal/util/loop"
 )
 
@@ -162,7 +163,7 @@ func withoutOneTime(ctx context.Context, docker command.Cli, services []swarm.Se
 			}
 			tasks, desired := progress.Sight{Service: s, Tasks: all}.Slots()
 			runs := slices.ContainsFunc(tasks, func(t swarm.Task) bool { return lifecycle.StateOf(t) != lifecycle.Exited })
-			endedMigration := facts.IsMigration(s.Spec.Labels) && !runs // it may be of a release that was rolled back
+			endedMigration := traits.RequestLifetime(&s.Spec).IsJob() && !runs // it may be of a release that was rolled back
 			once = endedMigration || progress.Completed(tasks, &desired)
 		}
 		if once {

@@ -19,6 +19,7 @@ import (
 	"satld/cmd/satl/internal/output"
 	"satld/internal/model/depends"
 	"satld/internal/model/facts"
+	"satld/internal/model/traits"
 )
 
 // newComposeStart returns `satl compose start`.
@@ -62,7 +63,7 @@ func newComposeStart(docker command.Cli, project inProject) *cobra.Command {
 
 // staysCrashed reports whether all replicas of a service have failed, and are not restarted. A migration waits for its next deploy.
 func staysCrashed(s swarm.Service, replicas []lifecycle.Task) bool {
-	if s.JobStatus != nil || facts.IsMigration(s.Spec.Labels) {
+	if traits.RequestLifetime(&s.Spec).IsJob() {
 		return false
 	}
 	return !slices.ContainsFunc(replicas, func(t lifecycle.Task) bool {
@@ -167,7 +168,7 @@ func restart(ctx context.Context, d deployment.Deployment, selected []swarm.Serv
 // withoutRuns leaves out what a restart would run, such as a migration or a backup. These run only if they are named.
 func withoutRuns(ctx context.Context, docker command.Cli, services []swarm.Service) ([]swarm.Service, error) {
 	wouldRun := func(s swarm.Service) bool {
-		return facts.IsMigration(s.Spec.Labels) || s.JobStatus != nil && !isStopped(s.Spec)
+		return traits.RequestLifetime(&s.Spec).IsJob() && (s.JobStatus == nil || !isStopped(s.Spec)) // a stopped cron job only resumes
 	}
 	return withoutOneTime(ctx, docker, slices.DeleteFunc(services, wouldRun))
 }
