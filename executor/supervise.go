@@ -42,7 +42,7 @@ func (s *supervisor) supervise(c *Container, id string) {
 	var err error
 	ended, gone := loop.Go(func() { exit, err = s.runtime.Wait(s.bg.ctx, id) }), s.processGone(ctx, id)
 	live, _ := c.record().Settings()
-	var lookout, mover, ports, listeners context.CancelFunc
+	var lookout, mover, ports, listeners, lasting context.CancelFunc
 	for {
 		var recheck <-chan time.Time
 		rec, changed := c.watch() // a label can add required services
@@ -54,6 +54,7 @@ func (s *supervisor) supervise(c *Container, id string) {
 		r.runWhile(losesClients(rec), &mover, r.moveClients)
 		r.runWhile(servesPorts(rec), &ports, r.watchPorts)
 		r.runWhile(mayLackClients(rec), &listeners, r.awaitListener)
+		r.runWhile(rec.MayBeServer(), &lasting, r.noteLasting)
 		r.requestReplacement(rec)
 		select {
 		case <-changed:

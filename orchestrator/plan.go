@@ -33,7 +33,7 @@ type Change struct {
 	majority []*api.Task
 	// exhaustsBudget is set if the change leaves a slot empty, because its restart budget is exhausted.
 	exhaustsBudget bool
-	// revisions are saved with Service, unless they are nil.
+	// revisions are those of the service. They are saved unless they are nil.
 	revisions revision.History
 }
 
@@ -102,7 +102,7 @@ func (c Change) apply(tx store.Tx, v View) error {
 		}
 	}
 	if c.revisions != nil {
-		if err := c.revisions.Save(tx, c.Service.ID); err != nil {
+		if err := c.revisions.Save(tx, v.Service.ID); err != nil {
 			return err
 		}
 	}

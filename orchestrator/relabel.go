@@ -45,6 +45,9 @@ func (r relabelPlanner) plan() (changes []Change, next time.Time) {
 	if changes = r.shareProbeFit(); len(changes) > 0 {
 		return changes, time.Time{}
 	}
+	if changes = r.noteLasting(); len(changes) > 0 {
+		return changes, time.Time{}
+	}
 	want, ofAll := r.withDefaults(r.Service.Spec.Annotations.Labels), append(healthcheck.LiveLabels(), LabelMaxDelay, LabelResetAfter)
 	ofCurrent := append(slices.Clone(ofAll), depends.LabelCompose, facts.Label)
 	for _, sl := range r.slots {

@@ -245,6 +245,7 @@ func (s *snapshot) taskOf(service *api.Service, key slotKey) *api.Task {
 	if labels := t.ServiceAnnotations.Labels; facts.FitIn(labels).Optional() {
 		t.ServiceAnnotations.Labels = s.probeFit().Put(labels)
 	}
+	s.inheritLasting(t)
 	t.DesiredState = api.TaskStateReady
 	return t
 }

@@ -8,6 +8,8 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/facts"
 	"satld/internal/model/restart"
+	"satld/internal/model/revision"
+	"satld/internal/model/taskstate"
 )
 
 // This file has the rules for a Compose service without the key restart. See facts.BriefRun.
@@ -15,6 +17,40 @@ import (
 // restartsAfterEnd reports whether a policy replaces a task that has ended. It does not look at the budget.
 func restartsAfterEnd(p restart.Policy, t *api.Task) bool {
 	return p.After(condition.Of(t).Ran).Allows(t.Status.State == api.TaskStateCompleted)
+}
+
+// lasted reports whether the node of a task has seen it run for longer than a one-time command. The time of its
+// status is no evidence: that may be out of date. Nodes of release 0.6.0 only report the length of a run.
+func lasted(t *api.Task) bool {
+	c := condition.Of(t)
+	return c.Lasted || t.Status.State == api.TaskStateCompleted && c.Ran >= facts.BriefRun
+}
+
+// noteLasting records that a service is a server when a task has lasted: on the tasks with its command, and in its revisions.
+func (s *snapshot) noteLasting() []Change {
+	if !facts.MayComplete(&s.Service.Spec) {
+		return nil
+	}
+	unmarked := func(t *api.Task) bool { return !s.stateOf(t).Restart.Lasted && facts.TaskMayComplete(t) }
+	witness := firstOf(s.Tasks, func(t *api.Task) bool { return unmarked(t) && lasted(t) })
+	if witness == nil {
+		return nil
+	}
+	change := Change{Reason: "service is a server", revisions: revision.Read(s.tx, s.Service).WithLasted(&witness.Spec)}
+	for _, t := range s.Tasks {
+		hasItsCommand := isLive(t) && unmarked(t) && revision.SameCommand(&t.Spec, &witness.Spec)
+		if t == witness || hasItsCommand {
+			change.Update = append(change.Update, taskstate.With(t, func(state *taskstate.State) { state.Restart.Lasted = true }))
+		}
+	}
+	return []Change{change}
+}
+
+// inheritLasting tells a new task if its service has turned out to be a server.
+func (s *snapshot) inheritLasting(t *api.Task) {
+	if facts.TaskMayComplete(t) && revision.Read(s.tx, s.Service).Lasted(&t.Spec) {
+		taskstate.Update(t, func(state *taskstate.State) { state.Restart.Lasted = true })
+	}
 }
 
 // endsServer reports whether a task that may have completed replaces one that kept running, in an update that is

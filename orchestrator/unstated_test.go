@@ -62,6 +62,60 @@ func TestServerWithoutRestartKeepsServing(t *testing.T) {
 	}
 }
 
+// A worker that cannot reach its broker exits with 0 at once, like a one-time command.
+func TestServiceThatHasLastedStaysAServer(t *testing.T) {
+	for name, c := range map[string]struct {
+		end       func(*sim, *api.Task)
+		completes bool
+	}{
+		"exit with 0":    {func(*sim, *api.Task) { time.Sleep(time.Hour) }, false},
+		"crash":          {(*sim).fail, false},
+		"reboot":         {func(s *sim, x *api.Task) { s.failWith(x, condition.TextMachineRestarted) }, false},
+		"lost node":      {func(s *sim, x *api.Task) { s.down(x.NodeID) }, false},
+		"new image":      {func(s *sim, _ *api.Task) { s.image("v2") }, false},
+		"stop and start": {func(s *sim, _ *api.Task) { s.scaleTo(0); time.Sleep(time.Minute); s.newLeader(); s.scaleTo(1) }, false},
+		"new command": {func(s *sim, _ *api.Task) {
+			s.change(func(spec *api.ServiceSpec) { spec.Task.GetContainer().Args = []string{"import"} })
+		}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 2, func(s *sim) {
+				s.setScript(func(*api.Task) script { return script{lives: time.Hour, complete: true} })
+				s.create(simSpec(1, withoutRestartKey))
+				s.awaitServing("v1", 1)
+				first := s.serving()[0]
+				time.Sleep(time.Minute)
+				s.reportCondition(first, condition.Condition{Lasted: true})
+				time.Sleep(time.Minute)
+				s.setScript(func(*api.Task) script { return script{lives: time.Second, complete: true} })
+				c.end(s, first)
+				time.Sleep(10 * time.Minute)
+				restarted := firstOf(s.tasks(), func(x *api.Task) bool { return x.ID != first.ID && isLive(x) }) != nil
+				if restarted == c.completes {
+					t.Errorf("it is restarted: %t\n%s", restarted, s.dump())
+				}
+			})
+		})
+	}
+}
+
+// The status of a one-time command says "running" for as long as its node is silent.
+func TestLateReportMakesNoServer(t *testing.T) {
+	simulate(t, 1, func(s *sim) {
+		s.setScript(func(*api.Task) script { return script{lives: 30 * time.Second, complete: true} })
+		s.create(simSpec(1, withoutRestartKey))
+		s.awaitServing("v1", 1)
+		first := s.serving()[0]
+		s.down(first.NodeID)
+		time.Sleep(10 * time.Minute)
+		s.up(first.NodeID)
+		time.Sleep(10 * time.Minute)
+		if firstOf(s.tasks(), isLive) != nil {
+			t.Errorf("it keeps running:\n%s", s.dump())
+		}
+	})
+}
+
 func TestEarlierClientKeepsServerWithoutRestart(t *testing.T) {
 	simulate(t, 1, func(s *sim) {
 		s.create(simSpec(1, withoutRestartKey))

@@ -57,7 +57,7 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 		c.App, c.Unprobed, c.Pinned = r.App, r.inheritsNothing(), r.Pinned
 		c.Stalled = c.Unhealthy() && r.Load == condition.Stalled
 	}
-	c.Waived = r.Live.Waived
+	c.Waived, c.Lasted = r.Live.Waived, r.Alone.Lasted
 	c.NoListener = r.NoListener // also during its stop, so that the order of its replacement stays
 	c.Starved = r.Starved
 	if r.AwaitsProof() {

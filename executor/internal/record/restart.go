@@ -123,6 +123,7 @@ type alone struct {
 	Policy    *restart.Policy // nil if the node must not restart it
 	HasFiles  bool            // secrets or configs, which a new daemon lacks until a manager sends them
 	Unstated  bool            `json:",omitempty"` // see facts.Record.MayComplete
+	Lasted    bool            `json:",omitempty"` // see condition.Condition; it outlasts a run
 	Inherited restart.Tally   // from its predecessors
 	Own       restart.Tally   // its restarts by this node, which the leader adds to that
 	Next      restart.Tally   // Own, once the restart has happened that it waits for
@@ -137,6 +138,13 @@ func (a *alone) Assign(t *api.Task) {
 	if d := traits.OfTask(t); !d.Lifetime.IsJob() && t.DesiredState <= api.TaskStateRunning && !d.Roams() {
 		a.Policy = new(restart.PolicyOf(t))
 	}
+}
+
+// MayBeServer reports whether the task may complete, and a long run would show that it is a server instead.
+func (r Record) MayBeServer() bool {
+	p := r.Alone.Policy
+	known := r.Alone.Lasted || p != nil && p.Condition == api.RestartOnAny
+	return r.Alone.Unstated && !known
 }
 
 // PlanAlone decides whether the policy and the budget of a task that fails now allow a restart, and records when.
@@ -164,6 +172,9 @@ func (r *Record) PlanAlone(now time.Time) bool {
 func (a alone) restartsAfter(ran time.Duration, completed bool) bool {
 	p := *a.Policy
 	p.MayComplete = a.Unstated // the policy in a record of release 0.6.0 lacks it
+	if a.Lasted {
+		ran = facts.BriefRun
+	}
 	return p.After(ran).Allows(completed)
 }
 

@@ -45,6 +45,9 @@ type Condition struct {
 	// NoListener means that a task with the preset has no socket on which clients could reach it. False may mean unknown.
 	NoListener bool `json:",omitzero"`
 
+	// Lasted means that a task of a service that may complete has run for longer than facts.BriefRun.
+	Lasted bool `json:",omitzero"`
+
 	// These are only set with the preset, from the task's first pass until its rollout has proven it.
 	Unconfirmed bool          `json:",omitzero"` // a probe has passed only once, or has failed since its last pass
 	Ran         time.Duration `json:",omitzero"` // until its process ended

@@ -10,7 +10,7 @@ import (
 )
 
 // BriefRun tells a one-time command from a server, in a service that may complete. A task that exits with 0 sooner has
-// completed, as in Docker Compose. One that has run for longer is restarted.
+// completed, as in Docker Compose. Once a task has run for longer, the service is a server, and is always restarted.
 const BriefRun = time.Minute
 
 // windowMark is the mark of Record.MayComplete: the window of the policy on-failure without a limit of attempts.
@@ -59,6 +59,12 @@ func MayComplete(spec *api.ServiceSpec) bool {
 func TaskMayComplete(t *api.Task) bool {
 	return storedPolicy(t.Spec.Restart).mayComplete(t.ServiceAnnotations.Labels)
 }
+
+// LabelLasted is the label of a task for Lasted. Package taskstate writes it.
+const LabelLasted = "satl.restart.lasted"
+
+// Lasted reports whether the leader has told a task that its service has turned out to be a server. See BriefRun.
+func Lasted(t *api.Task) bool { return t.Annotations.Labels[LabelLasted] != "" }
 
 // RestartWindow returns what the window of a restart policy means: 0 if it is only a mark.
 func RestartWindow(stored time.Duration) time.Duration {

@@ -119,7 +119,7 @@ func (s Sight) judge() Outcome {
 	case d == nil || d.Problem == nil:
 	case s.acceptedWorker(d.Problem):
 		return Outcome{Result: satl.ResultServing, Text: count(n, desired) + ", restarted after exit code 0"}
-	case d.State.Broken() && restart == swarm.RestartPolicyConditionAny && s.keepsCompleting():
+	case d.State.Broken() && s.keepsCompleting():
 		return Outcome{Result: satl.ResultFailed, Text: "it does not keep running"}
 	case d.Problem.Kind == satl.PortClosed && d.Serving < d.Desired:
 		mayStillOpen := n < desired || s.startedWithin(portWait, running)

@@ -49,6 +49,9 @@ func PolicyOf(t *api.Task) Policy {
 	}
 	p.Delay = Duration(r.Delay, DefaultDelay)
 	p.MayComplete = facts.TaskMayComplete(t)
+	if p.MayComplete && facts.Lasted(t) {
+		p.Condition = api.RestartOnAny
+	}
 	p.Max = r.MaxAttempts
 	p.Window = facts.RestartWindow(Duration(r.Window, 0))
 	if p.Window > 0 {

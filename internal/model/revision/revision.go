@@ -44,6 +44,7 @@ type Revision struct {
 	Outcome Outcome
 	Reason  string `json:",omitempty"` // why it failed
 	Returns uint64 `json:",omitempty"` // the revision that this one is a rollback to
+	Lasted  bool   `json:",omitempty"` // see History.Lasted
 
 	// From is the first version of the service's spec that belongs to it, and Version the last.
 	From    uint64
@@ -104,6 +105,7 @@ func (h History) with(spec *api.ServiceSpec, version *api.Version, from uint64, 
 	if current.Outcome != Completed && current.Outcome != Failed {
 		current.Outcome = Superseded
 	}
+	next.Lasted = h.Lasted(&spec.Task)
 	current.saved, next.Number, next.Changes = false, current.Number+1, Changes(current.Spec, spec)
 	if target := h.last(func(r Revision) bool { return back && Same(r.Spec, spec) }); target != nil {
 		if next.Returns = target.Returns; next.Returns == 0 {

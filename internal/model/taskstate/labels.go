@@ -7,12 +7,13 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/facts"
 	"satld/internal/model/liveness"
 	"satld/internal/model/restart"
 	"satld/internal/model/rolloutstate"
 )
 
-// The labels that hold a State, beside those of packages restart and liveness. Their names and formats never change:
+// The labels that hold a State, beside those of packages restart, facts and liveness. Their names and formats never change:
 // a manager of an earlier release may become leader at any time, and continues from them.
 const (
 	LabelDue       = "satl.restart.due"
@@ -108,6 +109,8 @@ func (s *State) decode(key, value string) {
 		s.Restart.DueAt = parseTime(value)
 	case LabelFailing:
 		s.Restart.FailingSince = parseTime(value)
+	case facts.LabelLasted:
+		s.Restart.Lasted = value != ""
 	case LabelEnd:
 		s.Restart.End = parseEnd(value)
 	case LabelExhausted:
@@ -210,6 +213,7 @@ func (s *State) encode() []label {
 		optional(restart.LabelTimes, formatMillis(s.Restart.Used.Times)),
 		optional(LabelDue, formatTime(s.Restart.DueAt)),
 		optional(LabelFailing, formatTime(s.Restart.FailingSince)),
+		optional(facts.LabelLasted, formatFlag(s.Restart.Lasted)),
 		optional(LabelEnd, formatEnd(s.Restart.End)),
 		optional(LabelExhausted, s.Restart.ExhaustedBudget),
 

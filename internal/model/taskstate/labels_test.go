@@ -64,12 +64,15 @@ var releasedLabels = map[string]string{
 	// a70d7a8
 	"satl.placement.refusals": "34",
 	"satl.placement.in-place": "true",
+	// 0.7.0
+	"satl.restart.lasted": "true",
 }
 
 var releasedState = State{
 	Restart: Restart{
-		Used:  restart.Tally{Count: 3, InRow: 2, Times: []time.Time{time.UnixMilli(1700000000000).UTC(), time.UnixMilli(1700000001500).UTC()}},
-		DueAt: at(1), FailingSince: at(8), End: Completed, ExhaustedBudget: "3 attempts in 1m",
+		Lasted: true,
+		Used:   restart.Tally{Count: 3, InRow: 2, Times: []time.Time{time.UnixMilli(1700000000000).UTC(), time.UnixMilli(1700000001500).UTC()}},
+		DueAt:  at(1), FailingSince: at(8), End: Completed, ExhaustedBudget: "3 attempts in 1m",
 	},
 	Rollout: Rollout{
 		ID: "2026-03-04T05:00:00Z/42", ProvenAt: at(2), FailedIn: "2026-03-04T04:00:00Z/41", FailureReason: "still starting after 1m",

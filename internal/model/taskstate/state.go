@@ -44,6 +44,8 @@ type Restart struct {
 	DueAt time.Time
 	// FailingSince is when the series of failures began that the slot has not recovered from.
 	FailingSince time.Time
+	// Lasted is set if a task with its command has run for longer than facts.BriefRun in a service that may complete.
+	Lasted bool
 	// End is why the restart policy gives the task no successor.
 	End End
 	// ExhaustedBudget describes the budget, if the task gets no successor because that is exhausted: "3 attempts in 1m".

@@ -10,6 +10,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/facts"
 	"satld/internal/model/replica"
 )
 
@@ -41,7 +42,7 @@ type Seen struct {
 	Unnamed      replica.Volumes
 	ImageVolumes []string // their targets
 	HostNetwork  bool
-	Completed    bool // a task has exited with 0
+	Completed    bool // a task has exited with 0, and is not known to be a server
 	NoListener   bool // see condition.NoListener
 }
 
@@ -82,7 +83,7 @@ func SeenBy(tasks ...*api.Task) (seen Seen) {
 		}
 		onHost := slices.ContainsFunc(t.Networks, func(a *api.NetworkAttachment) bool { return a.Network != nil && IsHostNetwork(a.Network) })
 		seen.HostNetwork = seen.HostNetwork || onHost
-		seen.Completed = seen.Completed || t.Status.State == api.TaskStateCompleted
+		seen.Completed = seen.Completed || t.Status.State == api.TaskStateCompleted && !facts.Lasted(t)
 	}
 	return seen
 }
