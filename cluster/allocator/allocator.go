@@ -166,9 +166,16 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 	}
 	placer := newVolumePlacer(v)
 	freebsd := slices.ContainsFunc(v.nodes, isFreeBSD)
+	inherits := func(t *api.Task) bool {
+		s := services[t.ServiceID]
+		return s != nil && mayHaveData(t) && keepsAddresses(&s.Spec, traits.OfService(&s.Spec, placer.dirs.labelled(t)), v.claimants[s.ID].Named)
+	}
 	for _, t := range v.tasks {
 		if t.Status.State != api.TaskStateNew {
-			if reason := placer.lost(t); reason != "" {
+			if bound := placer.boundLate(t); bound != t && !inherits(bound) { // or else it has the wrong addresses
+				placer.update(bound)
+				plan.tasks = append(plan.tasks, bound)
+			} else if reason := placer.lost(t); reason != "" {
 				plan.tasks = append(plan.tasks, taskstate.With(t, func(state *taskstate.State) { state.Volume.LostReason = reason }))
 			} else if t.Status.State == api.TaskStatePending {
 				if placed := orchestrator.PlaceImage(t, freebsd); placed != t { // the first FreeBSD node has joined
@@ -221,7 +228,7 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 		if len(t.Networks) == 0 {
 			t.Networks = attachments(t, s, networks)
 		}
-		if s != nil && mayHaveData(t) && keepsAddresses(&s.Spec, traits.OfService(&s.Spec, placer.dirs.labelled(t)), v.claimants[s.ID].Named) {
+		if inherits(t) {
 			inheritAddresses(t, at.nodeID, overlays.pools)
 		}
 		if full := takeAddresses(t, overlays.pools); full != "" {

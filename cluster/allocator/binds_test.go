@@ -14,6 +14,7 @@ import (
 
 	"satld/cluster/internal/volumestate"
 	"satld/internal/host/hostdir"
+	"satld/internal/model/taskstate"
 	"satld/swarmspec"
 )
 
@@ -152,6 +153,25 @@ func TestReplicaReturnsToItsDirectory(t *testing.T) {
 			c.change(s)
 			s.expect(t, s.task(s.db, 1), c.want)
 		})
+	}
+}
+
+// On a busy machine, a node can report a directory between the allocation of a task and its scheduling.
+func TestLateReportCostsNoTask(t *testing.T) {
+	for name, c := range map[string]struct {
+		state    api.NodeStatus_State
+		replaced bool
+	}{"ready": {api.NodeStatus_READY, false}, "down": {api.NodeStatus_DOWN, true}} {
+		s := newBindSite()
+		s.found(missing, filled, missing)
+		s.wrote(s.db, "n2")
+		s.nodes[1].Status.State = c.state
+		task := s.task(s.db, 1)
+		task.Status.State = api.TaskStatePending
+		volume := taskstate.Of(s.after(task)).Volume
+		if volume.Lost() != c.replaced || !c.replaced && volume.NodeID != "n2" {
+			t.Errorf("the node is %s: %+v", name, volume)
+		}
 	}
 }
 

@@ -305,6 +305,25 @@ func (p *volumePlacer) stopping(t *api.Task, at placement) string {
 	return ""
 }
 
+// boundLate binds a task that still waits for the scheduler to data that a node has reported since its allocation. It
+// returns any other task as it is.
+func (p *volumePlacer) boundLate(t *api.Task) *api.Task {
+	waits := t.Status.State == api.TaskStatePending && t.DesiredState <= api.TaskStateCompleted
+	if !waits || !mayHaveData(t) || volumeNode(t) != "" {
+		return t
+	}
+	if taskstate.Of(t).Volume.LostReason != "" || p.lacksUnnamed(t) {
+		return t
+	}
+	at := p.handover(t, p.placeTask(t))
+	if at.nodeID == "" || at.wait != "" || p.stopping(t, at) != "" {
+		return t
+	}
+	t = t.Copy()
+	orchestrator.BindToVolume(t, at.volume, at.nodeID, p.host(at.nodeID))
+	return p.dirs.labelled(t)
+}
+
 // lost returns why a task that has a node, or waits for the scheduler, must be replaced, or "".
 func (p *volumePlacer) lost(t *api.Task) string {
 	holds := func(h volumestate.StoredHold) bool { return h.On(t.NodeID) }
