@@ -50,7 +50,25 @@ func (in Input) hasServed() bool {
 	onlySeemed := func(t *api.Task) bool {
 		return t.Status.State == api.TaskStateRunning && created(t).Before(in.Served.First) && in.closedPorts(t).tentative
 	}
-	return !in.Served.First.IsZero() && !slices.ContainsFunc(in.Tasks, onlySeemed)
+	recorded := !in.Served.First.IsZero() && !slices.ContainsFunc(in.Tasks, onlySeemed)
+	return recorded || in.replacesServingTask()
+}
+
+// replacesServingTask reports whether a task that had served was stopped for a successor which is still wanted.
+// The leader has no record of a task that served only between two of its passes.
+func (in Input) replacesServingTask() bool {
+	var lastStop time.Time
+	for _, t := range in.Tasks {
+		ran := t.Status.State == api.TaskStateRunning || condition.Of(t).Stop == condition.Ended
+		replaced := t.DesiredState == api.TaskStateShutdown && !orchestrator.EndedByItself(t)
+		if ran && replaced && passed(t) && !refuses(t) {
+			lastStop = loop.Later(lastStop, taskstate.Of(t).Stop.OrderedAt)
+		}
+	}
+	// The tasks of a service that the user has stopped and started are all younger.
+	return slices.ContainsFunc(in.Tasks, func(t *api.Task) bool {
+		return t.DesiredState <= api.TaskStateRunning && !created(t).After(lastStop)
+	})
 }
 
 // lastServed returns about when the last task ceased to serve, or zero if the tasks do not tell.

@@ -93,6 +93,30 @@ func TestNoOutage(t *testing.T) {
 	}
 }
 
+func TestOutageOfTaskThatNoPassSawServe(t *testing.T) {
+	for name, c := range map[string]struct {
+		arrange func(old, next *api.Task)
+		outage  bool
+	}{
+		"it has ended":   {func(_, _ *api.Task) {}, true},
+		"it still stops": {func(old, _ *api.Task) { old.Status.State = api.TaskStateRunning }, true},
+		"it never passed": {func(old, _ *api.Task) {
+			condition.Condition{Health: condition.Pending, Stop: condition.Ended}.Put(&old.Status)
+		}, false},
+		"it never ran":                {func(old, _ *api.Task) { condition.Condition{}.Put(&old.Status) }, false},
+		"the user stopped and starts": {func(_, next *api.Task) { next.Meta.CreatedAt = stamp(2) }, false},
+	} {
+		w := patientWorld(0)
+		w.Served = served.Record{}
+		old, next := w.servedTask(api.TaskStateShutdown, 6, 3), w.task(api.TaskStateStarting, 5, 2)
+		old.Annotations.Labels[orchestrator.LabelStopped] = ago(4).Format(time.RFC3339)
+		c.arrange(old, next)
+		if d := Of(w.Input); d.OutageSince.Equal(ago(4)) != c.outage || d.OutageSince.IsZero() == c.outage {
+			t.Errorf("%s: outage since %v", name, d.OutageSince)
+		}
+	}
+}
+
 func TestStartOfOutage(t *testing.T) {
 	for name, c := range map[string]struct {
 		arrange func(w *world)

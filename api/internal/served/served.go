@@ -52,7 +52,8 @@ func (r Record) after(d satl.Diagnosis, previous, now time.Time) Record {
 	case d.OutageSince.IsZero(): // it was stopped, has completed, or has yet to serve
 		return Record{}
 	case r.Lost.IsZero():
-		return Record{First: r.First, Lost: loop.Later(d.OutageSince, previous)}
+		lost := loop.Later(d.OutageSince, previous)
+		return Record{First: cmp.Or(r.First, lost), Lost: lost} // it may have served only between two passes
 	}
 	return r
 }
