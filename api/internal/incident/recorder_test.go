@@ -302,6 +302,15 @@ func TestFailedDeployIsOneIncident(t *testing.T) {
 	r.expect("0s+1m0s deploy of web (revision 2, failed): image: exit code 3", "1m0s+0s rollback of web (revision 3, completed)")
 }
 
+func TestPauseIsNotBlamedOnLostNode(t *testing.T) {
+	r := newRig(t)
+	r.set(satl.Degraded, 1, &satl.Problem{Kind: satl.NodeLost, Cause: "node n2 does not answer"})
+	r.web.Rollout = &satl.Rollout{State: swarm.UpdateStatePaused}
+	if pause := Find(r.status)[0]; pause.Kind != satl.FindingRollout || pause.Cause != exits.Cause {
+		t.Errorf("found %+v", pause)
+	}
+}
+
 func TestLimits(t *testing.T) {
 	r := newRig(t)
 	r.status.Nodes[0].State = swarm.NodeStateDown

@@ -12,6 +12,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/internal/model/progress"
 	"satld/internal/model/rolloutstate"
 )
 
@@ -122,7 +123,7 @@ func (all *sightings) addService(d satl.Diagnosis, now time.Time) {
 	subject, r := Service(d.Name), d.Rollout
 	failed := "the rollout of " + d.Name + " has failed, and is "
 	if r.Paused() {
-		all.add(topicDeploy, explain(subject, r.Started, r.Message, cmp.Or(d.Problem, d.LastFailure)), satl.FindingRollout, failed+"paused")
+		all.add(topicDeploy, explain(subject, r.Started, r.Message, causeOfPause(d)), satl.FindingRollout, failed+"paused")
 	} else if rolledBackLately(r, now) {
 		all.add(topicDeploy, explain(subject, r.Started, r.Message, d.LastFailure), satl.FindingRollout, failed+"rolled back")
 	}
@@ -149,6 +150,14 @@ func (all *sightings) addService(d satl.Diagnosis, now time.Time) {
 	if d.Exhausted {
 		all.add(t, f, satl.FindingBudget, d.Name+" has exhausted its restart budget")
 	}
+}
+
+// causeOfPause returns why the rollout of a service is paused, or nil.
+func causeOfPause(d satl.Diagnosis) *satl.Problem {
+	if progress.HasUnrelatedProblem(d) {
+		return d.LastFailure
+	}
+	return cmp.Or(d.Problem, d.LastFailure)
 }
 
 // explain returns a finding with the texts of p. Without one, message is its evidence: it may quote a probe's output.

@@ -134,11 +134,23 @@ func comesUp(t swarm.Task) bool {
 
 // ProblemSince returns what keeps a service from converging, or has since a time, or nil.
 func ProblemSince(d satl.Diagnosis, since time.Time) *satl.Problem {
-	mayBeCause := HasOwnProblem(d) && !Firewalled(d)
+	mayBeCause := HasOwnProblem(d) && !Firewalled(d) && !HasUnrelatedProblem(d)
 	if !mayBeCause && d.LastFailure != nil && d.LastFailure.At.After(since) {
 		return d.LastFailure
 	}
 	return d.Problem
+}
+
+// HasUnrelatedProblem reports whether a failure has paused or rolled back a service's update, and its present problem is
+// another one, such as a lost node.
+func HasUnrelatedProblem(d satl.Diagnosis) bool {
+	if d.Rollout == nil || d.Problem == nil || d.LastFailure == nil {
+		return false
+	}
+	rollout := rolloutstate.Parse(string(d.Rollout.State), d.Rollout.Message)
+	rolledBack := rollout.Trigger == rolloutstate.Automatic && rollout.Phase != rolloutstate.RollbackPaused
+	updateFailed := rolledBack || rollout.Phase == rolloutstate.Paused
+	return updateFailed && d.Problem.Kind != satl.RolloutPaused && d.Problem.Cause != d.LastFailure.Cause
 }
 
 // HasOwnProblem reports whether a service is broken, and its problem is more than the consequence of another.
