@@ -15,6 +15,7 @@ import (
 
 	"satld/image"
 	"satld/internal/model/credentials"
+	"satld/internal/model/reason"
 	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
@@ -166,7 +167,8 @@ func (s *imageSource) refresh(ctx context.Context, r imageRequest, local image.I
 // get gets an image that this node lacks.
 func (s *imageSource) get(ctx context.Context, r imageRequest) (image.Image, error) {
 	if r.auth == swarmspec.FromCluster {
-		return s.fetch(ctx, r)
+		img, err := s.fetch(ctx, r)
+		return img, s.withOtherDigest(err, r, true)
 	}
 	img, err := s.pull(ctx, r, nil)
 	if err == nil || ctx.Err() != nil || !r.pinned() {
@@ -174,10 +176,27 @@ func (s *imageSource) get(ctx context.Context, r imageRequest) (image.Image, err
 	}
 	img, fetchErr := s.fetch(ctx, r)
 	if fetchErr != nil {
-		return img, fmt.Errorf("%w; %w", err, fetchErr)
+		return img, s.withOtherDigest(fmt.Errorf("%w; %w", err, fetchErr), r, cerrdefs.IsNotFound(err))
 	}
 	s.log.Warn("registry did not send image; another node did", "image", r.ref, "err", err)
 	return img, nil
+}
+
+// withOtherDigest adds to the error for a pinned image that this node has another image under its name, as after a
+// rebuild. unpublished means that no registry has the pinned one.
+func (s *imageSource) withOtherDigest(err error, r imageRequest, unpublished bool) error {
+	if err == nil || !r.pinned() {
+		return err
+	}
+	name, _, _ := strings.Cut(r.ref, "@")
+	other, lookupErr := s.images.Get(name)
+	if lookupErr != nil {
+		return err
+	}
+	if other.FromRegistry(name) && !unpublished { // it is only the version before, and the pull is what has failed
+		return err
+	}
+	return fmt.Errorf("%w; %son this node, %s is image %s", err, reason.OtherDigest, name, other.ID)
 }
 
 func (s *imageSource) pull(ctx context.Context, r imageRequest, progress image.Progress) (image.Image, error) {

@@ -22,6 +22,7 @@ import (
 
 	"satld/image"
 	"satld/internal/model/condition"
+	"satld/internal/model/reason"
 	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
@@ -33,6 +34,8 @@ type storedImages struct {
 	mu    sync.Mutex
 	have  map[string]bool
 	pulls int
+
+	digests []string // of every image
 }
 
 func (s *storedImages) Get(ref string) (image.Image, error) {
@@ -41,7 +44,7 @@ func (s *storedImages) Get(ref string) (image.Image, error) {
 	if !s.have[ref] {
 		return image.Image{}, cerrdefs.ErrNotFound.WithMessage("No such image: " + ref)
 	}
-	return image.Image{ID: ref}, nil
+	return image.Image{ID: ref, RepoDigests: s.digests}, nil
 }
 
 func (s *storedImages) Pull(_ context.Context, ref, _ string, _ image.Auth, _ image.Progress) (image.Image, error) {
@@ -99,6 +102,29 @@ func TestEnsureImage(t *testing.T) {
 				t.Errorf("pulled %d times, fetched %d times", images.pulls, fetches)
 			}
 		})
+	}
+}
+
+func TestRebuiltImageHasOtherDigest(t *testing.T) {
+	refused, missing := errors.New("connection refused"), cerrdefs.ErrNotFound
+	pulled := []string{"shop@sha256:" + strings.Repeat("b", 64)}
+	for name, c := range map[string]struct {
+		auth    string
+		pull    error
+		digests []string
+		differs bool
+	}{
+		"built on a node":           {auth: swarmspec.FromCluster, differs: true},
+		"built, without a registry": {pull: refused, differs: true},
+		"replaced in its registry":  {pull: missing, digests: pulled, differs: true},
+		"its registry is only down": {pull: refused, digests: pulled},
+	} {
+		images := &storedImages{pull: c.pull, have: map[string]bool{"shop:1": true}, digests: c.digests}
+		source := testSource(images, &fakeLeader{fetch: func(string) error { return missing }})
+		_, err := source.ensure(t.Context(), imageRequest{ref: "shop:1@sha256:" + strings.Repeat("a", 64), auth: c.auth})
+		if err == nil || reason.OtherDigest.Caused(err) != c.differs {
+			t.Errorf("%s: %v", name, err)
+		}
 	}
 }
 

@@ -33,6 +33,10 @@ var pullFailures = map[reason.Reason]struct{ cause, advice string }{
 		"the node's disk is full",
 		"Free space on the node, for example with `satl image prune -a`.",
 	},
+	reason.OtherDigest: {
+		"the node has an image of that name, but its digest differs",
+		"The service is pinned to the digest that was deployed. To use a rebuilt image, deploy again, or update the service with --image. Otherwise load or push the original.",
+	},
 	reason.BadCertificate: {
 		"the node does not trust its registry's certificate",
 		"Check the certificate's names and dates. If your own CA has signed it, add that CA to certs.d on each node.",

@@ -18,6 +18,7 @@ func TestCausesOfFailedPulls(t *testing.T) {
 		"no matching manifest for linux/amd64":            {": it is not built for the node's platform or CPU", "built for this node"},
 		"write bin/app: no space left on device":          {": the node's disk is full", "Free space"},
 		"tls: failed to verify certificate: x509: reason": {": the node does not trust its registry's certificate", "certs.d"},
+		"not found; the digest differs: on this node":     {": the node has an image of that name, but its digest differs", "rebuilt"},
 		"manifest for web:1 not found":                    {"", "Check its name and tag"},
 	} {
 		w := newWorld()

@@ -32,6 +32,7 @@ const (
 	PortsBlocked                     // pf.conf blocks some published ports of a node; which, and the remedy, follow
 	NoMatchingManifest               // a manifest list has no image for a node
 	ContainerStopped                 // a task waits for a start, because a client has stopped its container
+	OtherDigest                      // a node cannot get a pinned image, but has another one under its name
 
 	// Of SwarmKit.
 
@@ -68,6 +69,7 @@ var table = [...]struct {
 	PortsBlocked:       {"pf drops connections to ", strings.HasPrefix},
 	NoMatchingManifest: {"no matching manifest", strings.Contains},
 	ContainerStopped:   {"withdrawn: its container was stopped", strings.HasPrefix},
+	OtherDigest:        {"the digest differs: ", strings.Contains},
 
 	SequenceConflict:    {"update out of sequence", strings.Contains},
 	FingerprintMismatch: {"remote CA does not match fingerprint", strings.Contains},
@@ -93,7 +95,7 @@ func (r Reason) Caused(err error) bool { return err != nil && r.In(err.Error()) 
 
 // OfPull returns why a pull has failed, if the message gives a reason other than the image's name, the login or the network.
 func OfPull(message string) (r Reason, known bool) {
-	for _, r := range []Reason{NoSpace, RateLimited, NoMatchingManifest, BadCertificate} {
+	for _, r := range []Reason{NoSpace, RateLimited, NoMatchingManifest, BadCertificate, OtherDigest} {
 		if r.In(message) {
 			return r, true
 		}

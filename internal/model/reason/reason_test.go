@@ -44,6 +44,7 @@ func TestMessages(t *testing.T) {
 		"update paused due to job migrate: it does not exist":                        {JobFailed},
 		"withdrawn: its container was stopped":                                       {ContainerStopped},
 		"pf drops connections to 8080/tcp":                                           {PortsBlocked},
+		"no such image; the digest differs: on this node, web:1 is image sha256:00":  {OtherDigest},
 		"no matching manifest for linux/amd64 in the manifest list entries of web:1": {NoMatchingManifest},
 		syscall.ENOSPC.Error():                                                       {NoSpace},
 		new(tls.CertificateVerificationError).Error():                                {BadCertificate},
