@@ -17,8 +17,9 @@ import (
 const (
 	// markFile, in the state directory, was modified when this manager last had a leader. It holds the ID of that boot.
 	markFile = "leader-seen"
-	// markInterval is the time between two writes of it.
-	markInterval = 30 * time.Second
+	// markInterval is the least time between two writes of it. After a crash, a gap seems longer by the age of the mark,
+	// so this is far below shortestGap.
+	markInterval = 3 * time.Second
 	// shortestGap leaves out an election, and a restart of satld.
 	shortestGap = 15 * time.Second
 )

@@ -70,6 +70,39 @@ func TestTimesWithoutALeader(t *testing.T) {
 	})
 }
 
+func TestShortRestartsAreNoIncident(t *testing.T) {
+	for _, killed := range []bool{false, true} {
+		withRig(t, func(r *rig) {
+			r.expect(time.Minute-time.Second, "")
+			for range 3 {
+				r.end(killed)
+				r.leader.Store("")
+				time.Sleep(6 * time.Second)
+				r.start()
+				r.expect(1500*time.Millisecond, "") // the election
+				r.leader.Store("m1")
+				r.expect(3*time.Second, "")
+			}
+			r.expect(time.Minute, "")
+			r.expectIncidents()
+		})
+	}
+}
+
+// end stops the daemon. One that is killed leaves its mark as it was.
+func (r *rig) end(killed bool) {
+	r.t.Helper()
+	mark := filepath.Join(r.dir, "leader-seen")
+	before, err := os.Stat(mark)
+	r.stop()
+	if err == nil && killed {
+		err = os.Chtimes(mark, before.ModTime(), before.ModTime())
+	}
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
 func TestMute(t *testing.T) {
 	withRig(t, func(r *rig) {
 		mute := func(d time.Duration, services ...string) error {

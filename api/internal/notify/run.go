@@ -20,6 +20,8 @@ import (
 const (
 	// period is the longest usual time between two passes.
 	period = 5 * time.Second
+	// leaderPoll is that time without a leader. A leader that no pass sees would join two gaps into one.
+	leaderPoll = time.Second
 	// The pause after a failed delivery doubles from firstRetry to lastRetry.
 	firstRetry, lastRetry = 5 * time.Second, 5 * time.Minute
 	// giveUpAfter is how long a message is retried, and maxRefusals how often if the receiver refuses its content.

@@ -107,8 +107,12 @@ func (s *sender) pass(ctx context.Context, set settings) time.Duration {
 		pause = min(s.hook.After/4, period)
 		s.watchLeader(ctx, missing)
 	}
-	if missing != nil || !s.leads() {
+	if missing != nil {
 		s.follow(missing)
+		return min(pause, leaderPoll)
+	}
+	if !s.leads() {
+		s.follow(nil)
 		return pause
 	}
 	rest, err := s.lead(ctx)
