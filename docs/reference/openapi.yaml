@@ -2680,6 +2680,9 @@ components:
           description: '"web.1"'
         TaskID:
           type: string
+        Tentative:
+          type: boolean
+          description: Tentative means that it may be no more than a slow start. The service can still be down, after a minute without a serving task.
     ProblemKind:
       type: string
       description: |-

@@ -139,6 +139,9 @@ func Of(in Input) satl.Diagnosis {
 	if d.Problem == nil && len(troubles) > 0 {
 		d.Problem = troubles[0].explain()
 	}
+	if d.Problem != nil {
+		d.Problem.Tentative = len(certain) == 0
+	}
 	if d.Stack != "" {
 		in.adviseForStack(d.Problem)
 		in.adviseForStack(d.LastFailure)

@@ -14,6 +14,7 @@ import (
 	"satld/api/satl"
 	"satld/internal/model/condition"
 	"satld/orchestrator"
+	"satld/swarmspec"
 )
 
 // patientWorld returns a service that may take 15 minutes to start, and has lost its last serving task so many seconds ago.
@@ -61,7 +62,7 @@ func TestDownAfterAMinuteWhateverItWaitsFor(t *testing.T) {
 				t.Errorf("after 59 s: %s, %s", d.State, d.Summary)
 			}
 			w.Now = now.Add(time.Second)
-			if d := Of(w.Input); d.State != satl.Down || !d.Since.Equal(ago(59)) || d.Summary != c.cause {
+			if d := Of(w.Input); d.State != satl.Down || !d.Since.Equal(ago(59)) || d.Summary != c.cause || !d.Problem.Tentative {
 				t.Errorf("after a minute: %s since %v, %s", d.State, d.Since, d.Summary)
 			}
 		})
@@ -114,6 +115,15 @@ func TestOutageOfTaskThatNoPassSawServe(t *testing.T) {
 		if d := Of(w.Input); d.OutageSince.Equal(ago(4)) != c.outage || d.OutageSince.IsZero() == c.outage {
 			t.Errorf("%s: outage since %v", name, d.OutageSince)
 		}
+	}
+}
+
+func TestStopWithItsMachine(t *testing.T) {
+	w := patientWorld(5)
+	w.Nodes["n1"].Description.Engine = &api.EngineDescription{Labels: map[string]string{swarmspec.ShutdownLabel: "true"}}
+	condition.Condition{Stop: condition.Draining}.Put(&w.task(api.TaskStateRunning, 9000, 5).Status)
+	if d := Of(w.Input); d.Summary != "its task stops, because node n1 is shutting down" || d.Problem.Kind != satl.Placement || d.Problem.Tentative {
+		t.Errorf("%s: %+v", d.State, d.Problem)
 	}
 }
 

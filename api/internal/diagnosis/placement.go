@@ -15,6 +15,7 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
+	"satld/internal/model/condition"
 	"satld/internal/model/reason"
 	"satld/internal/model/taskstate"
 	"satld/internal/util/fault"
@@ -168,8 +169,14 @@ func (in Input) nodeLost(t *api.Task) *satl.Problem {
 	}
 }
 
-// withdrawn returns the problem of a task that an operator has withdrawn, or paused.
+// withdrawn returns the problem of a task that an operator has withdrawn or paused, or that stops with its machine.
 func (in Input) withdrawn(t *api.Task) *satl.Problem {
+	if n := in.Nodes[t.NodeID]; n != nil && swarmspec.ShutsDown(n) && condition.Of(t).Stop != condition.Live {
+		return &satl.Problem{
+			Kind: satl.Placement, Cause: "its task stops, because node " + in.Host(t.NodeID) + " is shutting down",
+			Advice: "It gets a new task when the node is back, or on another node that can run it.",
+		}
+	}
 	if Ready(t, in.Nodes[t.NodeID]) {
 		return &satl.Problem{Kind: satl.Withdrawn, Cause: fault.Line(t.Status.Err), Advice: "See `satl health " + t.ServiceAnnotations.Name + "`."}
 	}

@@ -49,6 +49,8 @@ type entry struct {
 	Overload *entry `json:",omitempty"` // this incident at the end of its overload; it is shared, so never changed
 	Machine  string `json:",omitempty"` // the node whose loss or reboot the incident has followed
 	Reboot   bool   `json:",omitempty"` // this node was down because its machine restarted
+	// SlowStart means that its causes are no failures, whatever their kinds: they were tentative, or among rebootProblems.
+	SlowStart bool `json:",omitempty"`
 
 	Deploy deployed `json:",omitzero"`
 }

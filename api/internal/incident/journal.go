@@ -163,6 +163,9 @@ func (j *journal) recordSighting(s Sighting, d *satl.Diagnosis, o observation) *
 		s.Since = loop.Later(s.Since, o.healthy[d.ID])
 	}
 	e := j.ongoing(key{s.Subject, s.topic}, s.Finding)
+	if d != nil && d.Problem != nil {
+		e.weigh(s.Finding, d.Problem.Tentative)
+	}
 	e.note(s.Finding)
 	if d != nil {
 		e.Stack, e.Job, e.Machine = d.Stack, d.Job, cmp.Or(LostNode(*d), e.Machine)

@@ -107,6 +107,24 @@ func (j *journal) linkReboots(o observation) {
 // rebootProblems are the problems that a service has merely because its node shuts down or boots.
 var rebootProblems = []satl.ProblemKind{"", satl.NodeLost, satl.Placement, satl.Constraint, satl.Waiting, satl.RequiredDown, satl.Overdue}
 
+// hasOwnCause reports whether an incident has had a problem that neither a reboot nor a slow start explains.
+func (e *entry) hasOwnCause() bool {
+	own := func(c satl.Cause) bool { return !slices.Contains(rebootProblems, c.Problem) }
+	return !e.SlowStart && slices.ContainsFunc(e.Causes, own)
+}
+
+// weigh keeps hasOwnCause true to a finding that is about to be noted. The first real failure gets a place among the
+// causes, even if symptoms have filled them.
+func (e *entry) weigh(f satl.Finding, tentative bool) {
+	if slices.Contains(rebootProblems, f.Problem) || e.hasOwnCause() {
+		return
+	}
+	e.SlowStart = tentative
+	if !tentative && !e.hasCause(f.Cause) {
+		e.Causes = e.Causes[:min(len(e.Causes), maxCauses-1)]
+	}
+}
+
 // rebootRecovery is how long after its node's return a service may need to start, in the order of its dependencies.
 const rebootRecovery = 5 * time.Minute
 
@@ -115,8 +133,7 @@ func (e *entry) explains(part *entry) bool {
 	if !e.Reboot || e.Name != part.Machine || e.open() || part.open() {
 		return false
 	}
-	unrelated := func(c satl.Cause) bool { return !slices.Contains(rebootProblems, c.Problem) }
-	if part.Crashes > 0 || slices.ContainsFunc(part.Causes, unrelated) {
+	if part.Crashes > 0 || part.hasOwnCause() {
 		return false
 	}
 	return e.Start.Sub(part.Start) <= rebootLag && part.End.Sub(e.End) <= rebootRecovery

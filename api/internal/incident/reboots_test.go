@@ -52,6 +52,40 @@ func TestCleanRebootIsOneIncident(t *testing.T) {
 	}
 }
 
+func TestSlowStartAfterRebootIsPartOfIt(t *testing.T) {
+	const refused = "nothing listens on 80"
+	starts := &satl.Problem{Kind: satl.ProbeFails, Cause: refused, Tentative: true}
+	waits := func(cause string) *satl.Problem { return &satl.Problem{Kind: satl.Waiting, Cause: cause} }
+	for name, c := range map[string]struct {
+		problems []*satl.Problem
+		own      string // the last cause of web's own incident, if it has one
+	}{
+		"it starts slowly":             {problems: []*satl.Problem{starts}},
+		"its probe never passes":       {[]*satl.Problem{starts, {Kind: satl.ProbeFails, Cause: refused}}, refused},
+		"it fails, and then starts":    {[]*satl.Problem{exits, starts}, exits.Cause},
+		"it fails after many symptoms": {[]*satl.Problem{waits("db"), waits("cache"), exits}, exits.Cause},
+	} {
+		r := newRig(t)
+		r.reboot(true)
+		for _, p := range c.problems {
+			r.set(satl.Down, 0, p)
+			r.pass(10 * time.Second)
+		}
+		r.set(satl.Healthy, 1, nil)
+		r.pass(time.Minute)
+		list, err := r.list(epoch)
+		var own string
+		for _, in := range list.Folded() {
+			if in.Subject == Service("web") {
+				own = in.Causes[len(in.Causes)-1].Text
+			}
+		}
+		if err != nil || own != c.own {
+			t.Errorf("%s: %+v, %v", name, list.Folded(), err)
+		}
+	}
+}
+
 func TestRebootHidesNoOtherOutage(t *testing.T) {
 	for name, c := range map[string]struct {
 		before, after time.Duration
