@@ -22,6 +22,7 @@ import (
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/peertraffic"
 	"satld/internal/model/datapath"
+	"satld/internal/model/nodefault"
 	"satld/internal/model/nodeid"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/taskopts"
@@ -156,6 +157,7 @@ func (t *taskAgent) describe(ctx context.Context) (*api.NodeDescription, error) 
 	if loop.Closed(t.cfg.shutdown) {
 		labels[swarmspec.ShutdownLabel] = "true"
 	}
+	nodefault.Certificate.Report(labels, t.cert.failures.Lasting())
 	if hosts := t.clones.Clones(); len(hosts) > 0 {
 		labels[nodeid.ClonesLabel] = strings.Join(hosts, ",")
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/ca"
 
 	"satld/cluster/internal/keys"
+	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 )
 
@@ -24,6 +25,8 @@ type certRenewer struct {
 	id    *keys.Identity
 	local *localManager
 	log   *slog.Logger
+
+	failures fault.Streak
 }
 
 // run renews the certificate when it is due or asked to, until ctx is done. It
@@ -37,6 +40,7 @@ func (r *certRenewer) run(ctx context.Context) error {
 		}
 	}
 	for update := range r.Start(ctx) {
+		r.failures.Note(update.Err)
 		if update.Err != nil {
 			r.log.Warn("cannot renew certificate", "err", update.Err)
 			continue

@@ -64,8 +64,10 @@ type Config struct {
 	Version    string // of the engine, shown in the node's description
 	// FilterProblem returns why the packet filter ignores its rules, or "", for the node's description. It may be nil.
 	FilterProblem func() string
-	Labels        map[string]string
-	Boot          string // identifies the last boot of the machine; "" if unknown
+	// ReportFaults adds what other parts of the daemon keep failing at to the labels of the node. It may be nil.
+	ReportFaults func(labels map[string]string)
+	Labels       map[string]string
+	Boot         string // identifies the last boot of the machine; "" if unknown
 	// APISocket is the path of the daemon's socket, which is already open. Containers that mount it
 	// keep their access to it under the next daemon.
 	APISocket string
@@ -176,6 +178,7 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 	tasks := &taskExecutor{
 		supervisor: supervisor, hostname: cfg.Hostname, version: cfg.Version, labels: cfg.Labels, filterProblem: cfg.FilterProblem, space: reports.space,
 		volumeList: volumes.lister, source: newImageSource(cfg.Images, cfg.Leader, bg, log), operator: operator, containers: clients, dependencies: newDependencies(),
+		otherFaults: cfg.ReportFaults,
 	}
 	return &Executor{taskExecutor: tasks, containerAPI: clients, containerFiles: contents, volumeSnapshots: snapshots, shutdown: &shutdown{supervisor: supervisor}, bg: bg}, &adoption{supervisor: supervisor, snapshots: snapshots}
 }

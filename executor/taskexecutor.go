@@ -33,8 +33,9 @@ type taskExecutor struct {
 	hostname      string
 	version       string
 	labels        map[string]string
-	runsLinux     atomic.Bool   // see platforms
-	filterProblem func() string // see Config.FilterProblem
+	runsLinux     atomic.Bool                    // see platforms
+	filterProblem func() string                  // see Config.FilterProblem
+	otherFaults   func(labels map[string]string) // see Config.ReportFaults
 	space         spaceMeter
 	volumeList    volumeLister
 	source        *imageSource
@@ -61,6 +62,7 @@ func (e *taskExecutor) Describe(ctx context.Context) (*api.NodeDescription, erro
 	if failing := e.failingSnapshots(); failing != "" {
 		d.Engine.Labels[volumeapi.FailingLabel] = failing
 	}
+	e.reportFaults(d.Engine.Labels)
 	if platform.OS == "freebsd" {
 		d.Engine.Labels[platform.NodeLabel] = e.platforms(ctx)
 		if held := e.remover.held.describe(); held != "" {

@@ -26,5 +26,6 @@ const (
 	Crashes         NoteKind = "crashes"          // it crashes again and again, although it may serve now
 	OtherCause      NoteKind = "other-cause"      // see Diagnosis.Also
 	AwaitsMembers   NoteKind = "awaits-members"   // its rollout stops no task until more of its members serve
+	LimitsIgnored   NoteKind = "limits-ignored"   // a node does not enforce its resource limits
 	NodeAvoided     NoteKind = "node-avoided"     // its application is unhealthy on a node, and its traffic follows that
 )

@@ -63,6 +63,10 @@ const (
 	FaultDisk        FaultKind = "disk"        // one is full, or almost full
 	FaultSnapshot    FaultKind = "snapshot"    // a scheduled one has failed
 	FaultDrain       FaultKind = "drain"       // its drain waits for a member of a replicated database
+	FaultDNS         FaultKind = "dns"         // one of its containers resolves no names
+	FaultNetwork     FaultKind = "network"     // it cannot repair one
+	FaultRenewal     FaultKind = "renewal"     // it cannot renew its certificate
+	FaultSyslog      FaultKind = "syslog"      // the output of a container does not reach its server
 	FaultHold        FaultKind = "hold"        // a hold of ZFS keeps it from freeing space
 )
 

@@ -42,7 +42,9 @@ import (
 	"satld/internal/host/platform"
 	"satld/internal/host/porthealth"
 	"satld/internal/model/events"
+	"satld/internal/model/nodefault"
 	"satld/internal/model/shutdown"
+	"satld/internal/util/fault"
 	"satld/internal/util/release"
 	"satld/network/wireguard"
 	"satld/swarmspec"
@@ -96,6 +98,8 @@ type daemon struct {
 	ports    *porthealth.Checker
 	shutdown *shutdown.Node
 	checks   *recentFindings
+
+	repairFailures fault.Streak // of networkRepair
 }
 
 // served holds the API and the parts below it, which need the cluster.
@@ -246,13 +250,19 @@ func (d *daemon) openExecutor(ctx context.Context) (err error) {
 		StateDir: d.cfg.StateDir, Hostname: d.hostname, Version: version, Labels: map[string]string{swarmspec.PoolLabel: d.host.networks.Pools().Network.String()},
 		JailFirst: platform.OS == "freebsd", Boot: platform.BootID(), JSONLogDir: d.cfg.jsonLogDir(), APISocket: d.cfg.Socket,
 		Runtime: d.host.runtime, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Traffic: d.traffic, Prober: d.monitor,
-		Resolver: d.names, Leader: leader{&d.cluster}, FilterProblem: d.host.filterProblem, Events: d.events, Logger: d.log,
+		Resolver: d.names, Leader: leader{&d.cluster}, FilterProblem: d.host.filterProblem, ReportFaults: d.reportFaults, Events: d.events, Logger: d.log,
 	})
 	if err != nil {
 		return err
 	}
 	d.traffic.Settled()
 	return nil
+}
+
+// reportFaults adds the lasting failures of DNS and networks to the labels of this node.
+func (d *daemon) reportFaults(labels map[string]string) {
+	nodefault.DNS.Report(labels, d.names.Problem())
+	nodefault.Network.Report(labels, d.repairFailures.Lasting())
 }
 
 // openCluster opens this node's part of the cluster, and then the gateways' DNS.
@@ -349,7 +359,7 @@ func (d *daemon) run(ctx context.Context, reload func(context.Context) error) er
 	lower.Go(func() error { return d.claims.reportUse(lowerCtx) })
 	lower.Go(func() error { return d.mesh.Run(lowerCtx) })
 	lower.Go(func() error {
-		return (&networkRepair{networks: d.host.networks, peers: d.peers, changed: d.traffic.Nudge, log: d.log, passes: newPassMetrics(d.metrics)}).run(lowerCtx)
+		return (&networkRepair{networks: d.host.networks, peers: d.peers, changed: d.traffic.Nudge, log: d.log, failures: &d.repairFailures, passes: newPassMetrics(d.metrics)}).run(lowerCtx)
 	})
 	lower.Go(func() error { return d.apps.Run(lowerCtx) })
 	lower.Go(func() error { d.volumes.Resume(lowerCtx); return nil })

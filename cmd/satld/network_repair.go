@@ -13,6 +13,7 @@ import (
 
 	"satld/internal/host/bsdsys"
 	"satld/internal/host/platform"
+	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/network"
 )
@@ -31,6 +32,7 @@ type networkRepair struct {
 	changed  func() // called after a repair
 	log      *slog.Logger
 	passes   passMetrics
+	failures *fault.Streak
 
 	lastErr string // of the last pass; "" if it succeeded
 }
@@ -99,6 +101,7 @@ func (m passMetrics) observe(took time.Duration, ok bool) {
 func (r *networkRepair) pass(ctx context.Context) {
 	repairs, err := r.networks.Repair(ctx)
 	err = errors.Join(err, r.peers.apply(ctx))
+	r.failures.Note(err)
 	for _, done := range repairs {
 		log := r.log
 		if done.ContainerID != "" {

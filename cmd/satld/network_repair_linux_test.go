@@ -12,6 +12,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"satld/internal/util/fault"
 	"satld/network"
 	"satld/test/nettest"
 )
@@ -26,7 +27,7 @@ func TestRepairIsLogged(t *testing.T) {
 	m, err := network.Open(t.Context(), network.Config{StateDir: t.TempDir(), Name: "sr0", Pool: netip.MustParsePrefix("10.88.0.0/16"), Logger: log})
 	nettest.Must(t, err)
 	t.Cleanup(func() { nettest.Must(t, m.Destroy(context.Background())); _ = m.Close() })
-	r := &networkRepair{networks: m, peers: newOverlayPeers(m.SetPeers, m.SetEncryptedPeers, m.UpdatePeers, m.SetFreeBSDHosts, log), changed: func() {}, log: log}
+	r := &networkRepair{networks: m, peers: newOverlayPeers(m.SetPeers, m.SetEncryptedPeers, m.UpdatePeers, m.SetFreeBSDHosts, log), changed: func() {}, log: log, failures: new(fault.Streak)}
 	replace := func(add bool) {
 		t.Helper()
 		link, err := netlink.LinkByName("sr0")

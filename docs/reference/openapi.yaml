@@ -2154,8 +2154,12 @@ components:
         - `disk`: one is full, or almost full
         - `snapshot`: a scheduled one has failed
         - `drain`: its drain waits for a member of a replicated database
+        - `dns`: one of its containers resolves no names
+        - `network`: it cannot repair one
+        - `renewal`: it cannot renew its certificate
+        - `syslog`: the output of a container does not reach its server
         - `hold`: a hold of ZFS keeps it from freeing space
-      enum: [down, shutdown, filter, address, clone, certificate, memory, disk, snapshot, drain, hold]
+      enum: [down, shutdown, filter, address, clone, certificate, memory, disk, snapshot, drain, dns, network, renewal, syslog, hold]
     FindingKind:
       type: string
       description: |-
@@ -2454,8 +2458,9 @@ components:
         - `crashes`: it crashes again and again, although it may serve now
         - `other-cause`: see Diagnosis.Also
         - `awaits-members`: its rollout stops no task until more of its members serve
+        - `limits-ignored`: a node does not enforce its resource limits
         - `node-avoided`: its application is unhealthy on a node, and its traffic follows that
-      enum: [no-probe, label, keys, required-missing, redirect, oom-kill, port-unused, port-shared, clients-pinned, crashes, other-cause, awaits-members, node-avoided]
+      enum: [no-probe, label, keys, required-missing, redirect, oom-kill, port-unused, port-shared, clients-pinned, crashes, other-cause, awaits-members, limits-ignored, node-avoided]
     Notifications:
       type: object
       description: Notifications is the response of GET /satl/v1/notifications.

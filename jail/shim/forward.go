@@ -22,6 +22,8 @@ const forwardName = "forward.json"
 type forwardRecord struct {
 	To   syslog.Destination
 	Next logfile.Position
+	// Failing means that a line has been retried for many seconds, and is not sent yet.
+	Failing bool `json:",omitempty"`
 }
 
 const (
@@ -172,7 +174,11 @@ func (f *forwarder) send(l logfile.Line, giveUp time.Time) error {
 			}
 		}
 		if err == nil {
+			f.setFailing(false)
 			return nil
+		}
+		if pause == forwardRetryMax {
+			f.setFailing(true)
 		}
 		if giveUp.IsZero() && len(f.sealed) > 0 {
 			giveUp = time.Now().Add(forwardLimit)
@@ -191,9 +197,28 @@ func (f *forwarder) save() {
 		return
 	}
 	f.record.Next, f.saved = next, time.Now()
+	f.writeRecord()
+}
+
+// setFailing tells the daemon whether the server is away.
+func (f *forwarder) setFailing(failing bool) {
+	if failing != f.record.Failing {
+		f.record.Failing = failing
+		f.writeRecord()
+	}
+}
+
+func (f *forwarder) writeRecord() {
 	if err := writeJSON(atomicfile.Write, f.dir.file(f.id, forwardName), f.record); err != nil {
 		slog.Warn("cannot record how much output was sent", "container", f.id, "err", err)
 	}
+}
+
+// ForwardFails reports whether the output of a container keeps failing to reach its syslog server.
+func (d Dir) ForwardFails(id string) (bool, error) {
+	var r forwardRecord
+	_, err := readJSON(d.file(id, forwardName), &r)
+	return r.Failing, err
 }
 
 // resumeForward continues what an earlier shim has forwarded.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -51,6 +52,19 @@ func (r *Resolver) Open(ctx context.Context, c Container) error {
 	})
 	if err != nil {
 		return fmt.Errorf("serve DNS at %s: %w", Addr, err)
+	}
+	return nil
+}
+
+// Problem returns why a container has had no DNS for a while, or nil. Gateways do not count: tasks do not use them.
+func (r *Resolver) Problem() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, k := range slices.Sorted(maps.Keys(r.listeners)) {
+		l := r.listeners[k]
+		if err := l.failures.Lasting(); err != nil && l.sockets == nil && k.ofContainer() {
+			return fmt.Errorf("serve DNS for %s: %w", k, err)
+		}
 	}
 	return nil
 }

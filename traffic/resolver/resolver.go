@@ -24,6 +24,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"satld/internal/host/dnssockets"
+	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/traffic"
 	"satld/traffic/dns"
@@ -89,6 +90,8 @@ type listener struct {
 	sockets sockets // nil while they cannot be opened
 	due     time.Time
 	stop    func(context.Context) // nil unless it is served
+
+	failures fault.Streak // of the attempts to open it again
 }
 
 // New returns a Resolver with the sockets and names that the last daemon has left. It answers
@@ -143,6 +146,7 @@ func (r *Resolver) use(l *listener, s sockets) (err error) {
 		}
 	}
 	l.sockets = s
+	l.failures.Note(nil)
 	loop.Nudge(r.changed)
 	return nil
 }
@@ -249,6 +253,7 @@ func (r *Resolver) reopen(ctx context.Context) {
 			}
 			if err := r.retry(ctx, k, l); err != nil {
 				r.log.Debug("cannot open DNS sockets", "of", k, "err", err)
+				l.failures.Note(err)
 				l.reopen = loop.Double(l.reopen, reopenGateway, reopenContainer)
 				l.due = time.Now().Add(l.reopen)
 			}

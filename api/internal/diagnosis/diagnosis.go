@@ -154,7 +154,7 @@ func Of(in Input) satl.Diagnosis {
 		d.Serving, d.Stable, d.Desired = 0, 0, 0
 	}
 	d.Description = in.description()
-	d.Notes = slices.Concat(in.portNotes(all), in.appNotes(), in.notes(d))
+	d.Notes = slices.Concat(in.portNotes(all), in.appNotes(), in.limitNotes(), in.notes(d))
 	return d
 }
 

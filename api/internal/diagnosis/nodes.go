@@ -43,6 +43,7 @@ func (x Examiner) nodeChecks(n *api.Node) []nodeCheck {
 		shortOfMemory,
 		failingSnapshots,
 		heldDatasets,
+		reportedFaults,
 	}
 }
 

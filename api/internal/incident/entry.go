@@ -144,6 +144,7 @@ var pastFaults = map[topic]string{
 	topicDown:                 "was down",
 	topic(satl.FaultFilter):   "could not publish ports",
 	topic(satl.FaultAddress):  "could not be reached",
+	topic(satl.FaultDNS):      "had a container without DNS",
 	topic(satl.FaultClone):    "had a clone",
 	topic(satl.FaultMemory):   "was short of memory",
 	topic(satl.FaultDisk):     "was short of disk space",

@@ -129,7 +129,8 @@ func (r *ocijailRelease) finding() finding.Finding {
 	return oci.RuntimeTopic.OK(fmt.Sprintf("%s: ocijail version %s", r.path, r.found.Load().version))
 }
 
-const racctTopic finding.Topic = "racct"
+// RacctTopic is the topic of the finding that says whether limits are enforced.
+const RacctTopic finding.Topic = "racct"
 
 // Check returns the findings of a host with ocijail at path. The first is about ocijail.
 func Check(ctx context.Context, path string) []finding.Finding {
@@ -137,9 +138,9 @@ func Check(ctx context.Context, path string) []finding.Finding {
 }
 
 func (h *freebsdHost) Findings() []finding.Finding {
-	racct := racctTopic.OK("limits of memory, CPU and processes are enforced")
+	racct := RacctTopic.OK("limits of memory, CPU and processes are enforced")
 	if !h.limits {
-		racct = racctTopic.Warning("limits of memory, CPU and processes are accepted but not enforced until the host boots with kern.racct.enable=1",
+		racct = RacctTopic.Warning("limits of memory, CPU and processes are accepted but not enforced until the host boots with kern.racct.enable=1",
 			"echo kern.racct.enable=1 >> /boot/loader.conf")
 	}
 	return []finding.Finding{h.release.finding(), racct}

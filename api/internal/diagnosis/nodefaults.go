@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/api/satl"
+	"satld/cluster/objects"
+	"satld/internal/model/nodefault"
+	"satld/internal/util/fault"
+	"satld/swarmspec"
+)
+
+// faultTexts words the faults that nodes report. A format takes the node's name and the label's value.
+var faultTexts = []struct {
+	label   nodefault.Label
+	kind    satl.FaultKind
+	warning bool
+	format  string
+}{
+	{nodefault.DNS, satl.FaultDNS, false, "a container on node %s resolves no names: %s. Restart that container."},
+	{nodefault.Network, satl.FaultNetwork, true, "node %s cannot repair its networks: %s"},
+	{nodefault.Certificate, satl.FaultRenewal, true, "node %s cannot renew its certificate, and drops out of the cluster when that expires: %s"},
+	{nodefault.Syslog, satl.FaultSyslog, true, "node %s cannot send the output of %s to syslog. Check the server, and the option syslog-address."},
+}
+
+// reportedFaults returns what a node keeps failing at.
+func reportedFaults(n *api.Node, _ time.Time) (faults []satl.NodeFault) {
+	for _, f := range faultTexts {
+		if value := swarmspec.EngineLabel(n, string(f.label)); value != "" {
+			text := fault.Line(fmt.Sprintf(f.format, objects.HostName(n), value))
+			faults = append(faults, satl.NodeFault{Kind: f.kind, Text: text, Warning: f.warning})
+		}
+	}
+	return faults
+}
+
+// limitNotes says where tasks of the service run without their limits.
+func (in Input) limitNotes() []satl.Note {
+	var hosts []string
+	for _, t := range in.Tasks {
+		n := in.Nodes[t.NodeID]
+		if n == nil || t.DesiredState > api.TaskStateCompleted || !hasLimits(&t.Spec) {
+			continue
+		}
+		if swarmspec.EngineLabel(n, string(nodefault.Limits)) != "" {
+			hosts = append(hosts, objects.HostName(n))
+		}
+	}
+	if len(hosts) == 0 {
+		return nil
+	}
+	slices.Sort(hosts)
+	return []satl.Note{{
+		Kind: satl.LimitsIgnored, Text: fault.Line("its resource limits are not enforced on " + strings.Join(slices.Compact(hosts), ", ")),
+		Advice: "Put kern.racct.enable=1 into /boot/loader.conf there, and reboot.",
+	}}
+}
+
+func hasLimits(spec *api.TaskSpec) bool {
+	if c := spec.GetContainer(); c != nil && c.PidsLimit > 0 {
+		return true
+	}
+	r := spec.Resources
+	return r != nil && r.Limits != nil && (r.Limits.MemoryBytes > 0 || r.Limits.NanoCPUs > 0)
+}

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package nodefault has the engine labels in which a node reports what it cannot carry out. They are absent
+// while all is well. Package diagnosis words them, and earlier releases ignore them.
+package nodefault
+
+import (
+	"strings"
+
+	"satld/internal/util/fault"
+)
+
+// Label names a fault.
+type Label string
+
+// The faults. The value of a label is an error, unless its comment says otherwise.
+const (
+	DNS         Label = "satl.fault.dns"         // a container has no DNS server
+	Network     Label = "satl.fault.network"     // a damaged network is not repaired
+	Certificate Label = "satl.fault.certificate" // the node's certificate is not renewed
+	Syslog      Label = "satl.fault.syslog"      // the names of containers whose output does not reach its server
+	Limits      Label = "satl.fault.limits"      // "true": limits of memory, CPU and processes are not enforced
+)
+
+// maxText bounds a value in bytes, because every manager stores it.
+const maxText = 300
+
+// Report adds the label to those of a node, unless err is nil.
+func (l Label) Report(labels map[string]string, err error) {
+	if err != nil {
+		l.Set(labels, err.Error())
+	}
+}
+
+// Set adds the label to those of a node, unless text is empty.
+func (l Label) Set(labels map[string]string, text string) {
+	if text = fault.Line(text); len(text) > maxText {
+		text = strings.ToValidUTF8(text[:maxText], "") + "..."
+	}
+	if text != "" {
+		labels[string(l)] = text
+	}
+}
