@@ -9,24 +9,35 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/replica"
-	"satld/internal/model/traits"
+	"satld/internal/model/revision"
+	"satld/internal/store/records"
 	"satld/swarmspec"
 )
 
 // This file hands a service's replica.ID to the tasks of one slot, and from one spec to the next.
 
-// carryReplicaID keeps an update or a rollback from dropping the ID, and with it the data: the next spec may come from
-// another client, or be older than the ID. Only a spec that forces new tasks can bring another one.
-func carryReplicaID(old, next *api.ServiceSpec) {
-	before, wanted := replica.In(old.Annotations.Labels), replica.In(next.Annotations.Labels)
-	id := cmp.Or(before, wanted)
-	if old.Task.ForceUpdate != next.Task.ForceUpdate {
-		id = cmp.Or(wanted, before)
-	}
-	if !traits.OfService(next).KeepsReplica() {
-		id = ""
+// carryReplicaID gives the service's next spec the ID that belongs to its data. back says that it is a rollback.
+func (s *snapshot) carryReplicaID(next *api.ServiceSpec, back bool) {
+	id := revision.ReplicaAfter(&s.Service.Spec, next)
+	if present := replica.In(s.Service.Spec.Annotations.Labels); back && present != "" {
+		id = cmp.Or(s.replicaInUse(), present)
 	}
 	next.Annotations.Labels = id.Put(next.Annotations.Labels)
+}
+
+// replicaInUse returns the ID of the data that clients have seen last, or "" if no task tells. It differs from the
+// spec's only while a renewal has not taken effect, as when its first task fails.
+func (s *snapshot) replicaInUse() (id replica.ID) {
+	for _, t := range slices.SortedFunc(slices.Values(s.Tasks), records.OldestFirst) {
+		if replica.Of(t) == "" || !Served(t) {
+			continue
+		}
+		id = replica.Of(t)
+		if !toldToStop(t) && t.Status.State == api.TaskStateRunning {
+			break // it outlasts a successor that has started beside it
+		}
+	}
+	return id
 }
 
 // identify gives a new task an ID, which may be "", if its slot is the one to have it.

@@ -4,30 +4,44 @@ package orchestrator
 
 import (
 	"testing"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/replica"
 )
 
-func TestCarryReplicaID(t *testing.T) {
-	a, b := replica.NewID(), replica.NewID()
+func TestRollbackKeepsTheReplicaInUse(t *testing.T) {
+	former, renewed := replica.NewID(), replica.NewID()
+	type task struct {
+		id    replica.ID
+		state api.TaskState
+	}
+	const runs, served, rejected = api.TaskStateRunning, api.TaskStateCompleted, api.TaskStateRejected
 	for name, c := range map[string]struct {
-		old, next, want replica.ID
-		force           uint64
-		order           api.UpdateConfig_UpdateOrder
+		tasks []task // oldest first
+		want  replica.ID
 	}{
-		"first ID":                 {next: a, want: a},
-		"spec from before the ID":  {old: a, force: 1, want: a},
-		"concurrent first deploys": {old: a, next: b, want: a},
-		"renewal":                  {old: a, next: b, force: 1, want: b},
-		"chosen start-first":       {old: a, next: a, order: api.UpdateConfig_START_FIRST},
+		"stopped service":         {want: renewed},
+		"renewed replica serves":  {[]task{{former, served}, {renewed, runs}}, renewed},
+		"it has served, and ends": {[]task{{former, served}, {renewed, served}, {renewed, rejected}}, renewed},
+		"it has never served":     {[]task{{former, served}, {renewed, rejected}}, former},
+		"the former still runs":   {[]task{{former, runs}, {renewed, runs}}, former},
 	} {
-		var old, next api.ServiceSpec
-		old.Annotations.Labels, next.Annotations.Labels = c.old.Put(nil), c.next.Put(nil)
-		next.Task.ForceUpdate, next.Update = c.force, &api.UpdateConfig{Order: c.order}
-		carryReplicaID(&old, &next)
-		if got := replica.In(next.Annotations.Labels); got != c.want {
+		s := snapshot{View: View{Service: &api.Service{}}}
+		s.Service.Spec.Annotations.Labels, s.Service.Spec.Task.ForceUpdate = renewed.Put(nil), 1
+		for i, x := range c.tasks {
+			created := &api.Task{DesiredState: api.TaskStateShutdown, Status: api.TaskStatus{State: x.state}}
+			created.Annotations.Labels, created.Meta.CreatedAt = x.id.Put(nil), timestamp(time.Unix(int64(i+1), 0))
+			if x.state == runs {
+				created.DesiredState = runs
+			}
+			s.Tasks = append(s.Tasks, created)
+		}
+		var target api.ServiceSpec
+		target.Annotations.Labels = former.Put(nil)
+		s.carryReplicaID(&target, true)
+		if got := replica.In(target.Annotations.Labels); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

@@ -147,7 +147,7 @@ func (r rolloutPlanner) giveUp(last *api.Task) Change {
 	}
 	service.Spec, service.SpecVersion = *service.PreviousSpec, service.PreviousSpecVersion
 	service.PreviousSpec, service.PreviousSpecVersion = nil, nil
-	carryReplicaID(&r.Service.Spec, &service.Spec)
+	r.carryReplicaID(&service.Spec, true)
 	rollback := rolloutstate.State{Phase: rolloutstate.RollingBack, Trigger: rolloutstate.Automatic, Detail: why, StartedAt: r.now}
 	change := storeRollout(service, rollback)
 	change.revisions = r.concluding(service, revision.Failed, rollback.Message())

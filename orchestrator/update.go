@@ -29,8 +29,8 @@ func StoreUpdate(tx store.Tx, updated *api.Service, kind api.UpdateServiceReques
 	if kind == revision.Restore {
 		updated.UpdateStatus = rolloutstate.State{Phase: rolloutstate.RollingBack, Trigger: rolloutstate.Requested, StartedAt: now}.Status()
 	}
-	carryReplicaID(&v.Service.Spec, &updated.Spec)
 	u := update{snapshot: newSnapshot(v, now), next: updated, back: kind != api.UpdateServiceRequest_NONE}
+	u.carryReplicaID(&updated.Spec, u.back)
 	u.history = u.revisions()
 	if !managed(updated) {
 		return u.storeJob(tx, kind)

@@ -14,6 +14,7 @@ import (
 
 	"satld/cluster/objects"
 	"satld/internal/model/replica"
+	"satld/internal/model/revision"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/escape"
@@ -33,27 +34,51 @@ func anonymousVolumeWarnings(spec *swarm.ServiceSpec, ofImage map[string]struct{
 	return []string{fmt.Sprintf("service %s: each new task loses the files in %s: to keep them, mount a named volume there", spec.Name, strings.Join(d.Scratch, ", "))}
 }
 
-// LeftBehind warns of the unnamed volumes with data that a service no longer gets with its next spec, which is nil
-// for a removal. current is nil at creation.
-func (k *Checker) LeftBehind(next *api.ServiceSpec, current *api.Service) (warnings []string) {
+// UnnamedWarnings says what the next spec of a service means for its unnamed volumes with data. next is nil
+// for a removal, and current at creation.
+func (k *Checker) UnnamedWarnings(next *api.ServiceSpec, current *api.Service) (warnings []string) {
 	if current == nil {
 		return nil
 	}
-	seen := traits.Seen{Unnamed: k.unnamedOf(current)}
+	name, seen := current.Spec.Annotations.Name, traits.Seen{Unnamed: k.unnamedOf(current)}
 	var kept []api.Mount
 	if next != nil {
-		if d := traits.Describe(traits.FromStore(next), seen); d.KeepsReplica() {
-			kept = d.Volumes()
-		}
+		kept = traits.Describe(traits.FromStore(next), seen).Volumes()
 	}
 	for _, data := range traits.Describe(traits.FromStore(&current.Spec), seen).Data {
 		if data.Kind != traits.Unnamed || slices.ContainsFunc(kept, func(m api.Mount) bool { return m.Source == data.Mount.Source }) {
 			continue
 		}
 		warnings = append(warnings, escape.Line(fmt.Sprintf("WARNING: service %s leaves its data in %s behind: a rollback returns to it, "+
-			"and `satl volume clone %s NAME` copies it to a named volume", current.Spec.Annotations.Name, data, data.Mount.Source)))
+			"and `satl volume clone %s NAME` copies it to a named volume", name, data, data.Mount.Source)))
+	}
+	if next == nil || traits.OfService(next).Order != traits.ChosenStartFirst {
+		return warnings
+	}
+	if data, keeps := k.keptUnnamed(next, current); keeps {
+		warnings = append(warnings, escape.Line(fmt.Sprintf("WARNING: service %s keeps its data in %s, so updates stop it first in spite of start-first: %s",
+			name, data, giveUpUnnamed)))
 	}
 	return warnings
+}
+
+const giveUpUnnamed = "if you do not need these files, mount a tmpfs there, or run `satl compose up --renew-anon-volumes`"
+
+// checkCanaryData refuses canaries that could not start, because the old task has an unnamed volume to itself.
+func (k *Checker) checkCanaryData(next *api.ServiceSpec, current *api.Service) error {
+	if data, keeps := k.keptUnnamed(next, current); keeps {
+		return fault.Conflict("label %s: a canary cannot share %s: remove the label, or %s", traits.LabelCanaries, data, giveUpUnnamed)
+	}
+	return nil
+}
+
+// keptUnnamed returns an unnamed volume with data that a service keeps with its next spec.
+func (k *Checker) keptUnnamed(next *api.ServiceSpec, current *api.Service) (name string, keeps bool) {
+	if revision.ReplicaAfter(&current.Spec, next) != replica.In(current.Spec.Annotations.Labels) {
+		return "", false
+	}
+	hold, held := traits.Describe(traits.FromStore(next), traits.Seen{Unnamed: k.unnamedOf(current)}).Held(traits.WritesUnnamed)
+	return hold.Name, held
 }
 
 // unnamedOf returns the unnamed volumes in which the tasks of a service keep data.

@@ -73,6 +73,7 @@ func canaryWarnings(spec *swarm.ServiceSpec, onHost bool) (warnings []string) {
 
 // CanaryNodes refuses an update with canaries while a node has a release that would ignore them: as the
 // leader it would replace all tasks, and any node would send traffic to a canary that must get none.
+// It also refuses canaries beside a task with an unnamed volume.
 func (k *Checker) CanaryNodes(spec *api.ServiceSpec, current *api.Service) error {
 	c := canariesOf(spec.Annotations.Labels)
 	if c.Count == 0 || sameTasks(spec, &current.Spec) { // such as scaling, which starts no canaries
@@ -85,7 +86,7 @@ func (k *Checker) CanaryNodes(spec *api.ServiceSpec, current *api.Service) error
 				swarmspec.LabelCanaries, swarmspec.NodeName(n))
 		}
 	}
-	return nil
+	return k.checkCanaryData(spec, current)
 }
 
 // runsEarlierRelease reports whether a node knows neither canaries, nor readiness probes, required services or stop commands.

@@ -11,6 +11,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/replica"
+	"satld/internal/model/revision"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 )
@@ -21,6 +22,8 @@ func (k *Checker) NewDescription(next *api.ServiceSpec, current *api.Service) st
 	if current == nil {
 		return k.describe(next, traits.Seen{})
 	}
+	next = next.Copy()
+	next.Annotations.Labels = revision.ReplicaAfter(&current.Spec, next).Put(next.Annotations.Labels)
 	var seen traits.Seen // only tasks find this, so no deploy has shown it
 	sameReplica := replica.In(next.Annotations.Labels) == replica.In(current.Spec.Annotations.Labels)
 	if sameReplica && !sameTasks(next, &current.Spec) {

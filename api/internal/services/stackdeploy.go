@@ -101,16 +101,28 @@ func (h *Handler) admitStack(ctx context.Context, stack string, in satl.DeploySt
 func (h *Handler) effectsOf(specs []*api.ServiceSpec, removed []string) satl.StackWarnings {
 	out := satl.StackWarnings{Warnings: []string{}, Descriptions: map[string]string{}}
 	for _, name := range removed {
-		out.Warnings = append(out.Warnings, h.Admit.LeftBehind(nil, h.serviceNamed(name))...)
+		if old := h.serviceNamed(name); old != nil {
+			out.Warnings = append(out.Warnings, h.Admit.UnnamedWarnings(h.renamed(old, specs), old)...)
+		}
 	}
 	for _, spec := range specs {
 		current := h.serviceNamed(spec.Annotations.Name)
-		out.Warnings = append(out.Warnings, h.Admit.LeftBehind(spec, current)...)
+		out.Warnings = append(out.Warnings, h.Admit.UnnamedWarnings(spec, current)...)
 		if text := h.Admit.NewDescription(spec, current); text != "" {
 			out.Descriptions[spec.Annotations.Name] = text
 		}
 	}
 	return out
+}
+
+// renamed returns the spec in which a removed service continues under another name, or nil.
+func (h *Handler) renamed(removed *api.Service, specs []*api.ServiceSpec) *api.ServiceSpec {
+	for _, spec := range specs {
+		if h.serviceNamed(spec.Annotations.Name) == nil && stacks.Renames(spec, &removed.Spec) {
+			return spec
+		}
+	}
+	return nil
 }
 
 // recreateDeleted serves satl.DeployStack.Missing, and returns a warning for each directory that it creates.

@@ -15,6 +15,7 @@ import (
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/internal/model/deploys"
+	"satld/internal/model/replica"
 	"satld/internal/model/stacks"
 )
 
@@ -80,6 +81,7 @@ func (h *Handler) admitRestored(ctx context.Context, specs []*api.ServiceSpec) e
 		if err != nil {
 			return err
 		}
+		delete(s.Spec.Labels, replica.Label) // the leader decides it, and a service that is about to go may have it
 		shown = append(shown, s.Spec)
 	}
 	for i, spec := range specs {

@@ -12,8 +12,6 @@ import (
 	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
-
-	"satld/internal/model/replica"
 )
 
 // maxNames is how many names a change lists, and maxName the length of each.
@@ -24,11 +22,9 @@ const maxNames, maxName = 6, 100
 func Changes(before, after *api.ServiceSpec) []string {
 	var d differ
 	a, b := before.Copy(), after.Copy()
-	alignReplicaIDs(a, b)
 	a.Annotations.Labels, b.Annotations.Labels = withoutNotes(a.Annotations.Labels), withoutNotes(b.Annotations.Labels)
-	if id := replica.In(b.Annotations.Labels); id != replica.In(a.Annotations.Labels) {
+	if Renewed(before, after) {
 		d.add("other unnamed volumes")
-		a.Annotations.Labels = id.Put(a.Annotations.Labels)
 	}
 	x, y := cmp.Or(a.Task.GetContainer(), &api.ContainerSpec{}), cmp.Or(b.Task.GetContainer(), &api.ContainerSpec{})
 	if x.Image != y.Image {

@@ -8,7 +8,6 @@
 package revision
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -165,19 +164,10 @@ func rollsBack(s *api.Service) bool {
 
 // Same reports whether two specs belong to one revision.
 func Same(a, b *api.ServiceSpec) bool {
-	x, y := essence(a), essence(b)
-	alignReplicaIDs(&x, &y)
-	return reflect.DeepEqual(x, y)
+	return reflect.DeepEqual(essence(a), essence(b))
 }
 
-// alignReplicaIDs gives a spec without a replica.ID that of the other. Getting the first one changes nothing.
-func alignReplicaIDs(a, b *api.ServiceSpec) {
-	x, y := replica.In(a.Annotations.Labels), replica.In(b.Annotations.Labels)
-	a.Annotations.Labels = cmp.Or(x, y).Put(a.Annotations.Labels)
-	b.Annotations.Labels = cmp.Or(y, x).Put(b.Annotations.Labels)
-}
-
-// essence returns a shallow copy of a spec without its replicas, registry credentials and the notes of a deploy.
+// essence returns a shallow copy of a spec without its replicas, their ID, registry credentials and the notes of a deploy.
 func essence(spec *api.ServiceSpec) api.ServiceSpec {
 	e := *spec
 	e.Annotations.Labels = withoutNotes(e.Annotations.Labels)
@@ -192,8 +182,8 @@ func essence(spec *api.ServiceSpec) api.ServiceSpec {
 	return e
 }
 
-// withoutNotes returns labels without those that change no task, and that differ between releases of the client
-// for an unchanged file.
+// withoutNotes returns labels without the replica.ID, and without those that change no task and differ between
+// releases of the client for an unchanged file.
 func withoutNotes(labels map[string]string) map[string]string {
 	for name, value := range labels {
 		if isNote(name, value) {
@@ -202,11 +192,14 @@ func withoutNotes(labels map[string]string) map[string]string {
 			break
 		}
 	}
+	if len(labels) == 0 {
+		return nil
+	}
 	return labels
 }
 
 func isNote(label, value string) bool {
-	return facts.IsNote(label, value) || label == taskopts.LabelIgnored || label == depends.LabelCompose
+	return facts.IsNote(label, value) || label == replica.Label || label == taskopts.LabelIgnored || label == depends.LabelCompose
 }
 
 // Restore is a value of api.UpdateServiceRequest.Rollback: the request's spec is that of an earlier revision.

@@ -20,6 +20,7 @@ import (
 // Plan compares a new deploy with the stack, and puts it in order. It returns the running deploys that this ends.
 func (s *Stack) Plan(d *deploys.Deploy) (superseded []*deploys.Deploy, _ error) {
 	d.State, d.Created, d.Base = satl.DeployRunning, s.now, cmp.Or(s.Current(), &Release{}).Number
+	s.passReplicas(d)
 	labels := s.labels()
 	for _, it := range d.Items {
 		it.Known, it.Changes = s.Mark(it.Name), !s.has(it)
@@ -115,6 +116,9 @@ func (s *Stack) takes(it, other *deploys.Item) bool {
 	from, exists := s.live[other.Name]
 	if !exists || it.Remove || other.Last || !other.Changes {
 		return false
+	}
+	if other.Remove && sameReplica(it.Spec.ServiceSpec, &from.Spec) {
+		return true
 	}
 	if sharePort(it.Spec.ServiceSpec, &from.Spec) {
 		return other.Remove || !sharePort(it.Spec.ServiceSpec, other.Spec.ServiceSpec)

@@ -162,7 +162,8 @@ func (s *Stack) matches(name string) bool {
 	if !ok || r == nil {
 		return false
 	}
-	return r.Services[name].ID == svc.ID && equivalent(s.Spec(r, name), &svc.Spec)
+	released := s.Spec(r, name)
+	return r.Services[name].ID == svc.ID && equivalent(released, &svc.Spec) && !revision.Renewed(released, &svc.Spec)
 }
 
 // reverted reports whether a service was rolled back before its revision in the current release had completed.

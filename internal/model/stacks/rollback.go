@@ -54,6 +54,10 @@ func (s *Stack) PlanRollback(number uint64) (Rollback, error) {
 
 // planReturn decides about a service that should have an earlier spec.
 func (s *Stack) planReturn(p *Rollback, spec *api.ServiceSpec, oneOff bool) {
+	spec = spec.Copy()
+	if note := s.returnReplica(spec); note != "" {
+		p.Notes = append(p.Notes, note)
+	}
 	name := spec.Annotations.Name
 	svc, exists := s.live[name]
 	same := exists && equivalent(spec, &svc.Spec)
@@ -65,7 +69,7 @@ func (s *Stack) planReturn(p *Rollback, spec *api.ServiceSpec, oneOff bool) {
 		p.Abandons = append(p.Abandons, name)
 		p.Notes = append(p.Notes, fmt.Sprintf("service %s is left as it is: it runs once, and a rollback would run it again", name))
 	default:
-		p.Specs = append(p.Specs, spec.Copy())
+		p.Specs = append(p.Specs, spec)
 	}
 }
 
@@ -212,7 +216,7 @@ func (s *Stack) planRemoval(p *Rollback, name string) {
 		p.Abandons = append(p.Abandons, name)
 		p.Notes = append(p.Notes, fmt.Sprintf("service %s was added since, but is in the middle of a run: remove it later", name))
 	case slices.ContainsFunc(p.Specs, func(spec *api.ServiceSpec) bool {
-		return sharePort(spec, &svc.Spec) || len(s.takenData(spec, &svc.Spec)) > 0
+		return sharePort(spec, &svc.Spec) || sameReplica(spec, &svc.Spec) || len(s.takenData(spec, &svc.Spec)) > 0
 	}):
 		p.InTheWay = append(p.InTheWay, name)
 	default:

@@ -120,14 +120,14 @@ func (d Description) orderOf(spec Spec) Order {
 		return UnknownOrder
 	case d.Lifetime == Migration: // a run waits for the end of the one before it
 		return StopFirst
+	case d.MustStopFirst():
+		return StopFirst
 	case spec.Labels[LabelCanaries] != "":
 		return ChosenStartFirst
 	case !*spec.StartFirst:
 		return StopFirst
 	case !facts.Filled(spec.Labels).Has(facts.UpdateOrder):
 		return ChosenStartFirst
-	case d.MustStopFirst():
-		return StopFirst
 	}
 	return PresetStartFirst
 }
@@ -171,7 +171,7 @@ func (d Description) AllowsStandIn() bool { return d.Overlap != Never && !d.Pinn
 // MustStopFirst reports whether a task has data that the order in its spec knows nothing of.
 func (d Description) MustStopFirst() bool { return d.Has(WritesUnnamed) }
 
-// KeepsReplica reports whether the service can have a replica.ID.
+// KeepsReplica reports whether the service may get a new replica.ID. One that it has outlasts any setting.
 func (d Description) KeepsReplica() bool { return d.Lifetime != JobMode && d.Order != ChosenStartFirst }
 
 func first[T any](all []T, fits func(T) bool) (found T, ok bool) {

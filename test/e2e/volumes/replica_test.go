@@ -59,9 +59,15 @@ func TestReplicaKeepsItsData(t *testing.T) {
 	s.expect("db", readRows, "rows")
 
 	s.run("up --renew-anon-volumes", "")
-	s.expect("db", "ls /data", "")
-	s.run("rollback", "")
-	s.expect("db", readRows, "rows")
+	s.expect("db", "ls /data; echo renewed >/data/$HOSTNAME", "")
+	s.run("rollback", "service shop_db keeps its renewed hostname and unnamed volumes")
+	s.run("stop", "")
+	for _, d := range s.site.Nodes {
+		awaitNoContainer(d)
+		d.Docker("volume", "prune", "-af")
+	}
+	s.run("start", "")
+	s.expect("db", readRows, "renewed")
 
 	s.run("down", "")
 	s.run("up", "")
@@ -99,6 +105,40 @@ func TestChosenStartFirstKeepsNoVolume(t *testing.T) {
 	s.exec("db", writeRows)
 	s.run("restart", "")
 	s.expect("db", "ls /data", "")
+}
+
+func TestEditsKeepTheReplica(t *testing.T) {
+	s := newShop(t)
+	const project = `services: {db: {<<: *app, volumes: [/data], environment: {V: "%d"}, deploy: {update_config: {monitor: 100ms, %s}, labels: {%s}}}}`
+	s.write(fmt.Sprintf(project, 1, "", ""))
+	s.run("up", "")
+	s.exec("db", writeRows)
+	s.awaitStatus("db", "unnamed volume at /data")
+
+	s.write(fmt.Sprintf(project, 2, "", `satl.update.canaries: "1"`))
+	s.ExpectSatl(1, "a canary cannot share the unnamed volume at /data", s.compose+"up")
+	s.write(fmt.Sprintf(project, 2, "order: start-first", ""))
+	s.run("up", "updates stop it first in spite of start-first")
+	s.expect("db", readRows, "rows")
+	s.ExpectSatl(0, "", "service update --no-resolve-image --force --label-rm satl.replica shop_db")
+	s.expect("db", readRows, "rows")
+
+	// The warning's advice gives the service the order that it asks for.
+	s.run("up --renew-anon-volumes", "")
+	s.expect("db", "ls /data; "+writeRows, "")
+	s.run("restart", "")
+	s.expect("db", "ls /data", "")
+}
+
+func TestFailedRenewalKeepsTheData(t *testing.T) {
+	s := newShop(t)
+	const project = `services: {db: {<<: *app, deploy: *quick, volumes: [/data], command: [sh, -c, "%s"], healthcheck: {test: [CMD, test, -e, /tmp/ready], interval: 1s, timeout: 30s}}}`
+	s.write(fmt.Sprintf(project, "touch /tmp/ready; exec sleep 1000"))
+	s.run("up", "")
+	s.exec("db", writeRows)
+	s.write(fmt.Sprintf(project, "touch /data/new; exit 1"))
+	s.ExpectSatl(1, "rolled back", s.compose+"up --atomic --renew-anon-volumes")
+	s.expect("db", readRows, "rows")
 }
 
 func TestUnchangedVolumeIsNoData(t *testing.T) {

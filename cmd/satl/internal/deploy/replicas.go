@@ -22,13 +22,12 @@ func (p *Plan) identifyReplicas(ctx context.Context, renew func(service string) 
 		if err := p.daemon.keepRestarts(ctx, s); err != nil {
 			return err
 		}
-		before := s.Before
-		s.renewed = renew != nil && renew(s.Key()) && traits.OfRequest(&s.declared).Lifetime != traits.JobMode
-		if s.renewed {
-			before = nil
-		}
-		if err := p.daemon.identify(ctx, &s.declared, before); err != nil {
+		if err := p.daemon.identify(ctx, &s.declared, s.Before); err != nil {
 			return err
+		}
+		s.renewed = renew != nil && renew(s.Key()) && traits.OfRequest(&s.declared).Lifetime != traits.JobMode
+		if s.renewed && replica.In(s.declared.Labels) != "" {
+			s.declared.Labels = replica.NewID().Put(s.declared.Labels)
 		}
 	}
 	return nil
@@ -36,15 +35,13 @@ func (p *Plan) identifyReplicas(ctx context.Context, renew func(service string) 
 
 // identify gives a spec the ID of the deployed service, which may be nil. A service with one replica gets its first ID.
 func (d Daemon) identify(ctx context.Context, spec *swarm.ServiceSpec, deployed *swarm.Service) error {
-	description := traits.OfRequest(spec)
-	if !description.KeepsReplica() {
-		return nil
-	}
 	var id replica.ID
 	if deployed != nil {
 		id = replica.In(deployed.Spec.Labels)
 	}
-	if id == "" && description.Single && deployed != nil {
+	description := traits.OfRequest(spec)
+	needsID := description.KeepsReplica() && description.Single
+	if id == "" && needsID && deployed != nil {
 		tasks, err := d.liveTasks(ctx, deployed)
 		if err != nil {
 			return err
@@ -55,7 +52,7 @@ func (d Daemon) identify(ctx context.Context, spec *swarm.ServiceSpec, deployed 
 			}
 		}
 	}
-	if id == "" && description.Single {
+	if id == "" && needsID {
 		id = replica.NewID()
 	}
 	spec.Labels = id.Put(spec.Labels)
