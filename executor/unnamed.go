@@ -105,7 +105,7 @@ func (v *containerVolumes) claimChanged(ctx context.Context, c *Container) error
 			return err // the look was cut short
 		}
 		keep(rec, &m)
-		_, err := v.store.UpdateLabels(ctx, m.Name, nil, map[string]string{replica.Label: m.Claim.String()})
+		_, err := v.store.UpdateLabels(ctx, m.Name, nil, replicaLabels(rec, m))
 		if cerrdefs.IsNotFound(err) {
 			continue // an interrupted removal has found it unchanged
 		}
@@ -124,6 +124,7 @@ func (v *containerVolumes) claimChanged(ctx context.Context, c *Container) error
 // watching claims volumes while a step of a task runs. It returns the step's result once the leader knows them,
 // because the next status may create a successor.
 func (v *containerVolumes) watching(ctx context.Context, c *Container, step func() error) error {
+	defer v.markMeanwhile(ctx, c)()
 	if rec := c.record(); !mayClaim(rec) && !slices.ContainsFunc(rec.Mounts, MountPoint.Kept) {
 		return step()
 	}

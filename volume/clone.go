@@ -3,6 +3,7 @@
 package volume
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"maps"
 	"os"
 	"strings"
+	"time"
 
 	"satld/internal/host/atomicfile"
 	"satld/internal/host/fstree"
@@ -37,6 +39,10 @@ func (s *Store) Clone(ctx context.Context, name, snapshot string, to Spec, freez
 	maps.Copy(labels, original.Labels)
 	maps.DeleteFunc(labels, func(key, _ string) bool { return key == LabelSchedule || strings.HasPrefix(key, composePrefix) })
 	delete(labels, replica.Label)
+	for _, m := range replica.MarksIn(labels) {
+		m.Target, m.Copied = "", time.Now().UnixMilli() // a clone has a name
+		m.AddTo(labels)
+	}
 	maps.Copy(labels, to.Labels)
 	to.Labels = labels
 	p := e.properties
@@ -87,12 +93,23 @@ func (s *Store) createWith(ctx context.Context, spec Spec, kind string, p proper
 }
 
 // Import creates a volume with the files of a tar archive, which may be compressed. If it fails, there
-// is no volume.
+// is no volume. The volume gets the replica.Marks of an export.
 func (s *Store) Import(ctx context.Context, spec Spec, r io.Reader) (Volume, error) {
 	kind, p, err := s.plan(spec.Options)
 	if err != nil {
 		return Volume{}, err
 	}
+	plain, err := fstree.Decompress(ctx, r)
+	if err != nil {
+		return Volume{}, fmt.Errorf("create %s: read the archive: %w", spec.Name, err)
+	}
+	defer plain.Close()
+	entries := bufio.NewReader(plain)
+	marks, err := readMarks(entries)
+	if err != nil {
+		return Volume{}, fmt.Errorf("create %s: read the archive: %w", spec.Name, err)
+	}
+	spec.Labels = withCopiedMarks(spec.Labels, marks)
 	return s.createWith(ctx, spec, kind, p, func(store storage, path string) error {
 		err := store.create(ctx, path)
 		if err == nil {
@@ -108,11 +125,25 @@ func (s *Store) Import(ctx context.Context, spec Spec, r io.Reader) (Volume, err
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(files.Extract(ctx, r, "/", fstree.ExtractOptions{Complete: true}), files.Close()); err != nil {
+		if err := errors.Join(files.Extract(ctx, entries, "/", fstree.ExtractOptions{Complete: true}), files.Close()); err != nil {
 			return err
 		}
 		return atomicfile.SyncTree(path) // the archive may be deleted now
 	})
+}
+
+// withCopiedMarks returns the labels of an imported volume.
+func withCopiedMarks(given map[string]string, marks []replica.Mark) map[string]string {
+	if len(marks) == 0 {
+		return given
+	}
+	labels := make(map[string]string)
+	for _, m := range marks {
+		m.Copied = time.Now().UnixMilli()
+		m.AddTo(labels)
+	}
+	maps.Copy(labels, given)
+	return labels
 }
 
 func openFiles(path string) (*fstree.Files, error) {
@@ -173,7 +204,7 @@ func (s *Store) exportUnused(ctx context.Context, name string, e *entry, w io.Wr
 			return fault.Conflict("container %s uses it, and its data cannot have snapshots: stop the container first", other)
 		}
 	}
-	err = archive(ctx, path, w)
+	err = s.archive(ctx, name, path, w)
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
@@ -202,7 +233,7 @@ func (s *Store) exportSnapshot(ctx context.Context, name, snapshot string, w io.
 	}
 	s.read(e, snapshot, 1)
 	unlock() // a slow client must not delay other snapshots
-	err = archive(ctx, dir, w)
+	err = s.archive(ctx, name, dir, w)
 	unlock = s.history.Lock(name)
 	s.read(e, snapshot, -1)
 	err = errors.Join(err, release())
@@ -228,13 +259,20 @@ func (s *Store) exported(e *entry, snapshot string) bool {
 	return e.reading[snapshot] > 0 || snapshot == "" && len(e.reading) > 0
 }
 
-// archive writes a directory as a tar archive. Its names begin with "./".
-func archive(ctx context.Context, path string, w io.Writer) error {
+// archive writes a directory with the data of a volume as a tar archive. Its names begin with "./".
+func (s *Store) archive(ctx context.Context, name, path string, w io.Writer) error {
+	v, err := s.Get(name)
+	if err != nil {
+		return err
+	}
 	files, err := openFiles(path)
 	if err != nil {
 		return err
 	}
-	return errors.Join(files.Archive(ctx, "/.", w), files.Close())
+	if err = writeMarks(w, replica.MarksIn(v.Labels)); err == nil {
+		err = files.Archive(ctx, "/.", w)
+	}
+	return errors.Join(err, files.Close())
 }
 
 // UpdateLabels removes labels of a volume, and then adds others or changes them.

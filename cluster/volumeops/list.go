@@ -114,7 +114,7 @@ func warnOfPassed(volumes []volumeapi.Volume, locations []cluster.VolumeLocation
 		}
 		if i := slices.IndexFunc(volumes, func(v volumeapi.Volume) bool { return v.Name == l.Volume && v.NodeID == l.NodeID }); i >= 0 {
 			volumes[i].Warnings = append(volumes[i].Warnings,
-				"two tasks of one replica have each written to a volume, and the service goes on with the other one: export what you need from this one")
+				"two tasks of one replica have each written to a volume, or a backup was restored, and the service goes on with the other one: export what you need from this one")
 		}
 	}
 }

@@ -5,9 +5,11 @@ umask 077
 PATH=$PATH:/usr/local/bin # cron may leave it out
 backups=${1:?usage: sh backup.sh DIRECTORY}
 
-mkdir -p "$backups/partial"
-for volume in data certificates; do
-	satl volume export "site_$volume" -o "$backups/partial/$volume.tar"
+mkdir -p "$backups/partial/volumes"
+listed=$(satl volume ls -q --filter label=com.docker.stack.namespace=site)
+# The list lacks the volumes of a node that is down. These two must not be missed without an error.
+for volume in $(printf '%s\n' site_data site_certificates "$listed" | sort -u); do
+	satl volume export "$volume" -o "$backups/partial/volumes/$volume.tar"
 done
 tar -cf "$backups/partial/project.tar" -C "$(dirname "$0")" .
 mv "$backups/partial" "$backups/site-$(date -u +%Y%m%dT%H%M%SZ)"

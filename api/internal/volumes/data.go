@@ -6,6 +6,7 @@ import (
 	"archive/tar"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -15,6 +16,8 @@ import (
 
 	"satld/api/internal/httpx"
 	"satld/api/satl"
+	"satld/cluster"
+	"satld/internal/model/replica"
 	"satld/internal/store/limits"
 	"satld/internal/util/fault"
 	"satld/volume"
@@ -72,7 +75,7 @@ func (h *Handler) clone(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return httpx.WriteJSON(w, http.StatusCreated, h.Catalog.Describe(v))
+	return httpx.WriteJSON(w, http.StatusCreated, h.announceCopy(r.Context(), v))
 }
 
 // export sends the data of a volume, or of the snapshot that the query names.
@@ -101,7 +104,28 @@ func (h *Handler) importArchive(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return httpx.WriteJSON(w, http.StatusCreated, h.Catalog.Describe(v))
+	return httpx.WriteJSON(w, http.StatusCreated, h.announceCopy(r.Context(), v))
+}
+
+// reporter is a Cluster that can tell the leader about this node's volumes.
+type reporter interface {
+	ReportVolumes(ctx context.Context) error
+}
+
+var _ reporter = (*cluster.Node)(nil)
+
+// announceCopy describes an imported or cloned volume. It first tells the leader about the replicas of such a
+// volume, because a deploy may follow at once.
+func (h *Handler) announceCopy(ctx context.Context, v volume.Volume) satl.Volume {
+	out := h.Catalog.Describe(v)
+	node, reports := h.Cluster.(reporter)
+	if !reports || len(replica.MarksIn(v.Labels)) == 0 {
+		return out
+	}
+	if err := node.ReportVolumes(ctx); err != nil {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("deploy only when this node has reached the leader again, or the service may start without this data: %v", err))
+	}
+	return out
 }
 
 // queryMap returns the parameters name=KEY=VALUE.

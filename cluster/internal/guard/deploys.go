@@ -95,6 +95,9 @@ func (r *deployRunner) begin(ctx context.Context, d *deploys.Deploy) error {
 	if err != nil {
 		return err
 	}
+	if err := noteRestorations(r.tx, d); err != nil {
+		return err
+	}
 	for _, name := range d.Abandons {
 		if err := orchestrator.AbandonMigration(r.tx, stack.Mark(name).ID, r.now); err != nil {
 			return err

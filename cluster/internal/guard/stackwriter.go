@@ -87,6 +87,9 @@ func (w *stackWriter) write(ctx context.Context, spec *api.ServiceSpec) error {
 		}
 	}
 	if old == nil {
+		if err := w.identify(spec); err != nil {
+			return err
+		}
 		created, err := rehearse(ctx, snapshot, api.ControlServer.CreateService, &api.CreateServiceRequest{Spec: spec})
 		if err != nil {
 			return err

@@ -5,7 +5,8 @@
 // starts, so a successor finds it however soon that task fails.
 //
 // The same reports describe the sources of bind mounts (survey.go). The leader records which replica
-// has written to which directory (uses.go), and to which unnamed volume (unnamed.go).
+// has written to which directory (uses.go), and to which unnamed volume (unnamed.go). Copies of a replica's
+// volumes offer its identity to a new service (restore.go).
 //
 // While a volume is moved or rolled back, the leader holds it: its tasks are replaced at no cost to
 // their budget, and their successors wait. One write ends the hold and decides where the volume is.
@@ -176,19 +177,17 @@ func (l *Leader) Receive(ctx context.Context, caller string, in Report) (Answer,
 // storeReport stores the volumes that a node has reported, if they have changed. arrived are the
 // holds of the moves to this node that it has just finished.
 func storeReport(tx store.Tx, nodeID string, in Report, arrived []StoredHold) error {
-	var old nodeVolumes
-	if r := store.GetResource(tx, nodeID); r != nil {
-		if err := records.Decode(r, &old); err != nil {
-			return err
-		}
+	old, err := readReport(tx, nodeID)
+	if err != nil {
+		return err
 	}
 	if in.Run == old.Run && in.Number < old.Number || len(in.Volumes)+len(old.Volumes) == 0 { // a later report has arrived earlier
 		return nil
 	}
 	users := volumeUsers(tx, nodeID)
-	movedFrom := make(map[string][]string)
+	movedFrom, offered := make(map[string][]string), make(map[string][]Offer)
 	for _, v := range old.Volumes {
-		movedFrom[v.Name] = v.MovedFrom
+		movedFrom[v.Name], offered[v.Name] = v.MovedFrom, v.Offers
 		if _, used := users[v.Name]; !used {
 			users[v.Name] = v.volumeUser
 		}
@@ -198,12 +197,13 @@ func storeReport(tx store.Tx, nodeID string, in Report, arrived []StoredHold) er
 	}
 	volumes := make([]storedVolume, 0, len(in.Volumes))
 	for _, v := range in.Volumes {
-		volumes = append(volumes, storedVolume{v.Name, v.Anywhere, movedFrom[v.Name], users[v.Name]})
+		offers, err := judgeOffers(tx, v, offered[v.Name])
+		if err != nil {
+			return err
+		}
+		volumes = append(volumes, storedVolume{v.Name, v.Anywhere, movedFrom[v.Name], offers, users[v.Name]})
 	}
-	same := slices.EqualFunc(volumes, old.Volumes, func(a, b storedVolume) bool {
-		return a.Name == b.Name && a.Anywhere == b.Anywhere && a.volumeUser == b.volumeUser && slices.Equal(a.MovedFrom, b.MovedFrom)
-	})
-	if same {
+	if slices.EqualFunc(volumes, old.Volumes, storedVolume.equal) {
 		return nil
 	}
 	return records.Put(tx, volumesKind, nodeID, nodeVolumes{in.Run, in.Number, volumes})

@@ -31,6 +31,8 @@ const (
 	maxVolumeReport = 512 << 10
 	// volumeOverhead is what a report has for each volume beside its name.
 	volumeOverhead = 32
+	// offerOverhead is what an Offer has beside its names.
+	offerOverhead = 140
 )
 
 // Volumes has the volumes of this node. *volume.Store implements it.
@@ -57,6 +59,23 @@ type Reported struct {
 	Name     string
 	Anywhere bool          `json:",omitempty"`
 	Claim    replica.Claim `json:",omitzero"`
+	Offers   []Offer       `json:",omitempty"`
+}
+
+func (v Reported) equal(o Reported) bool {
+	return v.Name == o.Name && v.Anywhere == o.Anywhere && v.Claim == o.Claim && slices.Equal(v.Offers, o.Offers)
+}
+
+// size returns about how many bytes the volume takes in a report.
+func (v Reported) size() int {
+	size := len(v.Name) + volumeOverhead
+	if v.Claim.Replica != "" {
+		size += 2 * len(v.Claim.String())
+	}
+	for _, o := range v.Offers {
+		size += len(o.Stack) + len(o.Key) + len(o.Target) + len(o.Project) + offerOverhead
+	}
+	return size
 }
 
 // Answer is the answer to a Report: moves that the node has to finish, and paths for its next Survey.
@@ -153,7 +172,7 @@ func (r *Reporter) send(ctx context.Context, always bool) error {
 	finished := slices.Clone(r.finished)
 	r.mu.Unlock()
 	in := Report{Run: r.run, Number: r.number, Volumes: r.list(), Finished: finished, Survey: r.sources.survey(ctx)}
-	unchanged := slices.Equal(in.Volumes, r.known) && slices.EqualFunc(in.Survey.Sources, r.sources.known, Source.equal)
+	unchanged := slices.EqualFunc(in.Volumes, r.known, Reported.equal) && slices.EqualFunc(in.Survey.Sources, r.sources.known, Source.equal)
 	if !always && r.known != nil && unchanged {
 		return nil
 	}
@@ -194,7 +213,8 @@ func (r *Reporter) list() []Reported {
 	}
 	out, size := []Reported{}, 0
 	for _, v := range all {
-		if size += len(v.Name) + 2*len(v.Labels[replica.Label]) + volumeOverhead; size > maxVolumeReport {
+		reported := Reported{v.Name, v.Labels[volume.PlacementLabel] == volume.PlaceAnywhere, replica.ClaimIn(v.Labels), offersIn(v.Labels)}
+		if size += reported.size(); size > maxVolumeReport {
 			if !r.truncated {
 				r.log.Warn("this node has too many volumes: tasks may not return to those that no container has", "reported", len(out))
 				r.truncated = true
@@ -202,7 +222,7 @@ func (r *Reporter) list() []Reported {
 			}
 			break
 		}
-		out = append(out, Reported{v.Name, v.Labels[volume.PlacementLabel] == volume.PlaceAnywhere, replica.ClaimIn(v.Labels)})
+		out = append(out, reported)
 	}
 	return out
 }

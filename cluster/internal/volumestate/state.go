@@ -4,6 +4,7 @@ package volumestate
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -32,7 +33,21 @@ type storedVolume struct {
 	Name      string
 	Anywhere  bool     `json:",omitempty"`
 	MovedFrom []string `json:",omitempty"`
+	Offers    []Offer  `json:",omitempty"`
 	volumeUser
+}
+
+func (v storedVolume) equal(o storedVolume) bool {
+	sameLists := slices.Equal(v.MovedFrom, o.MovedFrom) && slices.Equal(v.Offers, o.Offers)
+	return v.Name == o.Name && v.Anywhere == o.Anywhere && v.volumeUser == o.volumeUser && sameLists
+}
+
+// readReport returns the stored volumes of a node.
+func readReport(tx store.ReadTx, nodeID string) (report nodeVolumes, err error) {
+	if r := store.GetResource(tx, nodeID); r != nil {
+		err = records.Decode(r, &report)
+	}
+	return report, err
 }
 
 // volumeUser is the replica that used a volume last.

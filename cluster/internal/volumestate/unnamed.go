@@ -82,17 +82,26 @@ func (u Unnamed) with(c Claimed, writer *api.Task, now time.Time) Unnamed {
 	return u
 }
 
+// restored returns the choice with an imported volume at a target.
+func (u Unnamed) restored(name, target string) Unnamed {
+	if former := u.Volumes()[target]; former != "" {
+		u.Passed = append(u.Passed, former)
+	}
+	u.Passed = slices.DeleteFunc(u.Passed, func(passed string) bool { return passed == name })
+	u.Chosen = slices.DeleteFunc(u.Chosen, func(c Claimed) bool { return c.Target == target })
+	u.Chosen = append(u.Chosen, Claimed{name, replica.Claim{Replica: u.Replica, Target: target}})
+	return u
+}
+
 // storeClaims decides about the new claims among the volumes of a node.
 func storeClaims(tx store.Tx, nodeID string, volumes []Reported, now time.Time) error {
 	for _, v := range volumes {
 		if v.Claim.Replica == "" {
 			continue
 		}
-		u := Unnamed{Replica: v.Claim.Replica}
-		if r := store.GetResource(tx, unnamedID(u.Replica)); r != nil {
-			if err := records.Decode(r, &u); err != nil {
-				return err
-			}
+		u, err := unnamedOf(tx, v.Claim.Replica)
+		if err != nil {
+			return err
 		}
 		if slices.Contains(u.names(), v.Name) {
 			continue
@@ -108,6 +117,15 @@ func storeClaims(tx store.Tx, nodeID string, volumes []Reported, now time.Time) 
 		}
 	}
 	return nil
+}
+
+// unnamedOf returns the choice of a replica, which is empty before its first claim.
+func unnamedOf(tx store.ReadTx, id replica.ID) (u Unnamed, err error) {
+	u.Replica = id
+	if r := store.GetResource(tx, unnamedID(id)); r != nil {
+		err = records.Decode(r, &u)
+	}
+	return u, err
 }
 
 func readUnnamed(tx store.ReadTx) (map[replica.ID]Unnamed, error) {

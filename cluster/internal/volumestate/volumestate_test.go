@@ -64,7 +64,7 @@ func TestReportedVolumes(t *testing.T) {
 		{Name: "export", Options: map[string]string{"type": "nfs", "device": ":/export", "o": "addr=10.0.0.1"}},
 	}
 	r := NewReporter(f, nil, nil, "run", slog.New(slog.DiscardHandler))
-	if got := r.list(); !slices.Equal(got, []Reported{{Name: "cache", Anywhere: true}, {Name: "data"}}) {
+	if got := r.list(); !slices.EqualFunc(got, []Reported{{Name: "cache", Anywhere: true}, {Name: "data"}}, Reported.equal) {
 		t.Errorf("reported %+v", got)
 	}
 	for _, length := range []int{10, 255} {

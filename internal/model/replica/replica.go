@@ -6,6 +6,9 @@
 // A node marks an unnamed volume with a Claim once such a task has changed it. The leader chooses among the
 // claims, and tells later tasks which Volumes to mount. An unchanged volume is removed with its container.
 //
+// The node also puts a Mark on each volume that the replica writes to, named or not. Exports and clones carry the
+// marks, and the leader gives a new service the ID and the unnamed volumes that such copies name.
+//
 // Rules: docs/reference/compose.md.
 package replica
 

@@ -106,7 +106,7 @@ func TestProductionSite(t *testing.T) {
 	}
 
 	page.Run("Back up", backups...)
-	shows(t, page.Shell("ls "+backups[1]+"/site-*"), "certificates.tar", "data.tar", "project.tar")
+	shows(t, page.Shell("ls -R "+backups[1]+"/site-*"), "site_certificates.tar", "site_data.tar", "project.tar")
 	backup := harness.ReadTutorial(d, "guides/backup.md")
 	backup.Dir = page.Dir
 	backup.Run("Back up", backups...)

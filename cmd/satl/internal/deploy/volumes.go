@@ -92,6 +92,8 @@ func (d Daemon) RemoveVolumes(ctx context.Context, stack string, declared map[st
 		user := slices.IndexFunc(others, func(s swarm.Service) bool { return mountsVolume(s, v.Name) })
 		switch {
 		case !own && !created, !own && removed.Partial:
+		case !own && v.Labels[replica.Label] != "":
+			d.say("Keeping volume %s on %s: it is an unnamed volume that none of the removed services had", v.Name, v.Node)
 		case !own:
 			d.say("Keeping volume %s on %s: it is external, or no service of the active profiles mounts it", v.Name, v.Node)
 		case v.Problem != "" && len(v.Labels) == 0: // its node does not answer

@@ -3,6 +3,7 @@
 package volume
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,10 +14,14 @@ import (
 
 	"github.com/docker/cli/cli"
 	"github.com/docker/cli/cli/command"
+	"github.com/docker/cli/cli/compose/convert"
 	"github.com/docker/cli/opts"
 	"github.com/spf13/cobra"
 
+	"satld/api/satl"
 	"satld/cmd/satl/internal/apiclient"
+	"satld/cmd/satl/internal/output"
+	"satld/internal/model/replica"
 )
 
 // newVolumeExport returns `satl volume export`.
@@ -66,11 +71,27 @@ func newVolumeImport(docker command.Cli) *cobra.Command {
 			return errors.New("cannot read an archive from a terminal: pass a file or redirect the input")
 		}
 		query := url.Values{"label": labels.GetSlice(), "option": options.GetSlice()}
-		if err := apiclient.Call(cmd.Context(), docker, http.MethodPost, volumePath(args[0], "/import", *node, query), in, nil); err != nil {
+		var imported satl.Volume
+		if err := apiclient.Call(cmd.Context(), docker, http.MethodPost, volumePath(args[0], "/import", *node, query), in, &imported); err != nil {
 			return err
 		}
+		describeCopy(docker.Err(), imported)
 		fmt.Fprintln(docker.Out(), args[0])
 		return nil
 	}
 	return cmd
+}
+
+// describeCopy prints the warnings about a new copy of a volume, and says who gets the copy of an unnamed one.
+func describeCopy(w io.Writer, v satl.Volume) {
+	for _, warning := range v.Warnings {
+		output.PrintLine(w, "WARNING: %s", warning)
+	}
+	for _, m := range replica.MarksIn(v.Labels) {
+		if m.Target != "" {
+			project := cmp.Or(v.Labels[convert.LabelNamespace], m.Stack)
+			output.PrintLine(w, "This was the unnamed volume at %s of service %s. If project %s does not have that service now, "+
+				"`satl compose up` creates it with this volume.", m.Target, m.Key, project)
+		}
+	}
 }

@@ -112,9 +112,11 @@ func newClone(docker command.Cli) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		name, snapshot, _ := strings.Cut(args[0], "@")
 		in := satl.CloneVolume{Name: args[1], Snapshot: snapshot}
-		if err := apiclient.Call(cmd.Context(), docker, http.MethodPost, volumePath(name, "/clone", *node, nil), in, nil); err != nil {
+		var clone satl.Volume
+		if err := apiclient.Call(cmd.Context(), docker, http.MethodPost, volumePath(name, "/clone", *node, nil), in, &clone); err != nil {
 			return err
 		}
+		describeCopy(docker.Err(), clone)
 		fmt.Fprintln(docker.Out(), args[1])
 		return nil
 	}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package executor
+
+import (
+	"context"
+	"maps"
+
+	"satld/internal/model/replica"
+	"satld/internal/util/loop"
+	"satld/swarmspec"
+	"satld/volume"
+)
+
+// replicaLabels returns the labels that tie a volume to the replica of a task.
+func replicaLabels(r Record, m MountPoint) map[string]string {
+	labels, target := map[string]string{}, ""
+	if m.Kept() {
+		labels[replica.Label], labels[volume.AnonymousLabel] = m.Claim.String(), ""
+		target = m.Destination
+	}
+	if task := r.Compose(); task.Stack != "" {
+		task.Mark(r.Replica, target, r.Created).AddTo(labels)
+		if m.Kept() {
+			labels[swarmspec.LabelStack] = task.Stack // so a backup of the project finds it
+		}
+	}
+	return labels
+}
+
+// markMeanwhile records a task's replica on the volumes that it writes to, until stop is called. A snapshot can
+// delay that, and must not delay the task.
+func (v *containerVolumes) markMeanwhile(ctx context.Context, c *Container) (stop func()) {
+	rec := c.record()
+	if rec.Replica == "" || len(rec.Mounts) == 0 || c.leaving() { // the marks may be its successor's by now
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	done := loop.Go(func() {
+		for {
+			err := v.mark(ctx, rec)
+			if err == nil || ctx.Err() != nil {
+				return
+			}
+			v.log.with(rec).Warn("cannot record the replica on its volume, so an export would lack it; will retry", "err", err)
+			if !loop.Sleep(ctx, claimWait) {
+				return
+			}
+		}
+	})
+	return func() {
+		cancel()
+		<-done
+	}
+}
+
+func (v *containerVolumes) mark(ctx context.Context, rec Record) error {
+	for _, m := range rec.Volumes() {
+		if m.Anonymous || !m.RW && !m.Kept() {
+			continue
+		}
+		vol, err := v.store.Get(m.Name)
+		if err != nil {
+			return err
+		}
+		labels := replicaLabels(rec, m)
+		if replica.ClaimIn(vol.Labels).Replica == rec.Replica {
+			delete(labels, replica.Label) // it names the task that has written first
+		}
+		maps.DeleteFunc(labels, func(name, value string) bool {
+			present, has := vol.Labels[name]
+			return has && present == value
+		})
+		if len(labels) == 0 {
+			continue
+		}
+		if _, err := v.store.UpdateLabels(ctx, m.Name, nil, labels); err != nil {
+			return err
+		}
+	}
+	return nil
+}
