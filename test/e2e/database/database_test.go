@@ -27,7 +27,9 @@ type storage struct {
 	source string // of the mount in the Compose file; "" leaves it to the image's VOLUME
 }
 
-var storages = []storage{{"named-volume", "data"}, {"directory", "./data"}, {"image-volume", ""}}
+const directory = "./data"
+
+var storages = []storage{{"named-volume", "data"}, {"directory", directory}, {"image-volume", ""}}
 
 func TestDatabaseKeepsItsRows(t *testing.T) {
 	harness.Parallel(t)
@@ -51,7 +53,8 @@ func TestDatabaseKeepsItsRows(t *testing.T) {
 			kinds := slices.DeleteFunc(slices.Clone(allSteps), func(s *step) bool {
 				losesStorage := s.removesService && st.source == ""
 				lacksNode := s.needsWorker && where == onOnlyNode
-				return losesStorage || lacksNode || !selected.MatchString(s.name)
+				lacksVolume := s.needsVolume && st.source == directory
+				return losesStorage || lacksNode || lacksVolume || !selected.MatchString(s.name)
 			})
 			if len(kinds) == 0 {
 				t.Skip("-kinds selects no step for this storage")

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package database tests that PostgreSQL keeps its rows, and has one server at a time,
+// Package database tests that PostgreSQL keeps its rows and its host name, and has one server at a time,
 // through random deploys and faults on two nodes.
 package database
 

@@ -27,6 +27,7 @@ type project struct {
 
 	current, previous release
 	versions          int
+	host              string          // the name that the database must have
 	transcript        strings.Builder // of the present step
 }
 
@@ -45,14 +46,13 @@ func startProject(t *testing.T, images string, st storage, where layout) *projec
 	p.manager = p.site.Nodes[0]
 	if where != onOnlyNode {
 		p.worker = p.site.AddNodeWithDisk(dir)
-		p.site.Join(1, "worker")
 	}
+	p.formCluster()
 	t.Cleanup(p.explainFailure)
 	t.Cleanup(p.witness.check) // also if a step has failed
 	for _, d := range p.site.Nodes {
 		d.Docker("load", "-q", "-i", images)
 	}
-	p.satl(0, "swarm", "update", "--preset", "production")
 
 	first := release{Name: "db", Port: firstPort, Web: webServes, Source: st.source, Witness: p.witness.dir}
 	switch where {
@@ -64,8 +64,16 @@ func startProject(t *testing.T, images string, st storage, where layout) *projec
 		p.deploy(first)
 	}
 	p.load = p.site.StartRowLoad(password, firstPort, secondPort)
+	p.host = p.hostname()
 	p.check("the first deploy")
 	return p
+}
+
+func (p *project) formCluster() {
+	if p.worker != nil {
+		p.site.Join(1, "worker")
+	}
+	p.satl(0, "swarm", "update", "--preset", "production")
 }
 
 // deployOn starts the database on one node, and then makes the scheduler prefer the other, which lacks the data.
@@ -75,6 +83,11 @@ func (p *project) deployOn(first release, homeNode, otherNode *harness.Daemon) {
 	p.satl(0, "node", "update", "--availability", "pause", other)
 	p.deploy(first)
 	p.satl(0, "node", "update", "--availability", "active", other)
+	p.addBallast(home)
+}
+
+// addBallast makes the scheduler avoid a node.
+func (p *project) addBallast(home string) {
 	p.satl(0, "service", "create", "-d", "--no-resolve-image", "--name", "ballast", "--replicas", "2", "--constraint", "node.id=="+home,
 		"--restart-delay", "100ms", "--stop-signal", "KILL", "app:1", "sleep", "1000000")
 }
@@ -135,7 +148,7 @@ func (p *project) awaitTask(service string) harness.Task {
 	return p.manager.AwaitTask(time.Minute, service, "running", func(x harness.Task) bool { return !harness.NotRunning(x) })
 }
 
-// check ends the test unless the current release serves all confirmed rows, and no two servers have run at once.
+// check ends the test unless the current release serves all confirmed rows under its host name, and no two servers have run at once.
 func (p *project) check(after string) {
 	p.t.Helper()
 	p.witness.check() // after an overlap, the database may never serve again
@@ -146,6 +159,7 @@ func (p *project) check(after string) {
 	})
 	p.awaitTask(p.current.service())
 	p.load.Check(after)
+	p.checkHostname(after)
 	p.witness.check()
 	if n := p.witness.running(); n != 1 {
 		p.t.Fatalf("the witness sees %d servers after %s, so an overlap could go unnoticed", n, after)

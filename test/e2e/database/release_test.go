@@ -32,6 +32,7 @@ type release struct {
 	Name    string // of the database's service
 	Port    int
 	Web     webScript
+	Order   string // of the database's updates; "" leaves it to the preset
 	Source  string // see storage
 	Witness string // the witness's directory
 }
@@ -49,7 +50,7 @@ func (r release) renamed() release {
 // sharedMemory has the labels without which a node that is a jail gives PostgreSQL no System V IPC.
 var sharedMemory = harness.BySystem("", "satl.jail.sysvshm: new, satl.jail.sysvsem: new")
 
-// composeFile only shortens times, and leaves the order of updates to the preset. The drain
+// composeFile only shortens times. The drain
 // keeps a leaving server alive for long enough that a successor which does not wait meets it.
 var composeFile = template.Must(template.New("compose.yaml").Parse(`
 name: shop
@@ -70,7 +71,10 @@ services:
       - {{.Witness}}:/witness:ro
       {{with .Source}}- {{.}}:` + dataDir + `{{end}}
     healthcheck: {<<: *probe, test: [CMD, pg_isready, -h, 127.0.0.1, -U, postgres, -t, "30"]}
-    deploy: {<<: *deploy, labels: {satl.traffic.drain: 700ms}}
+    deploy:
+      <<: *deploy
+      labels: {satl.traffic.drain: 700ms}
+      {{with .Order}}update_config: {monitor: 200ms, order: {{.}}}{{end}}
   web:
     image: ` + clientImage + `
     pull_policy: never

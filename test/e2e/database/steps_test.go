@@ -20,12 +20,14 @@ type step struct {
 	deploys        bool // it changes what a rollback returns to
 	removesService bool // as in Docker, that gives up a volume without a name
 	needsWorker    bool
+	needsVolume    bool  // a directory carries no host name into a backup
 	undoes         *step // must be the last deploy before it
 }
 
 var (
 	updateStep = &step{name: "update", take: update, weight: 4, deploys: true}
 	renameStep = &step{name: "rename", take: rename, weight: 4, deploys: true, removesService: true}
+	renewStep  = &step{name: "renew", take: renew, weight: 3, deploys: true}
 
 	allSteps = []*step{
 		updateStep,
@@ -38,6 +40,11 @@ var (
 		{name: "rename-fails-late", take: failRename(webFailsLate), weight: 6, deploys: true, removesService: true},
 		{name: "rename-same-port", take: renameOnSamePort, weight: 4, deploys: true, removesService: true},
 		{name: "rename-refused", take: renameWithOrphan, weight: 6, removesService: true},
+		{name: "order", take: editOrder, weight: 4, deploys: true},
+		{name: "order-rollback", take: editOrderAndRollBack, weight: 3, deploys: true},
+		renewStep,
+		{name: "renew-rollback", take: rollBack, weight: 5, deploys: true, undoes: renewStep},
+		{name: "restore", take: restore, weight: 4, deploys: true, needsVolume: true},
 		{name: "stop-start", take: stopAndStart, weight: 8},
 		{name: "down-up", take: downAndUp, weight: 8, deploys: true, removesService: true},
 		{name: "kill-task", take: killTask, weight: 10},
@@ -94,6 +101,7 @@ func stopAndStart(p *project) {
 func downAndUp(p *project) {
 	p.compose(p.current, 0, "down")
 	p.compose(p.current, 0, "up")
+	p.endReplica()
 }
 
 func killTask(p *project) {

@@ -31,6 +31,8 @@ type RowLoad struct {
 	lastErr   error // of the latest attempt
 }
 
+const createTable = "CREATE TABLE numbers (n int PRIMARY KEY)"
+
 // undefinedTable is PostgreSQL's error code for a table that does not exist.
 const undefinedTable = "42P01"
 
@@ -48,7 +50,7 @@ func (s *Site) StartRowLoad(password string, port uint16, otherPorts ...uint16) 
 		return DialIn(ctx, s.ClientNS(), network, addr)
 	}
 	l := &RowLoad{t: s.T, config: config}
-	l.Query("CREATE TABLE numbers (n int PRIMARY KEY)")
+	l.Query(createTable)
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {
@@ -63,6 +65,16 @@ func (s *Site) StartRowLoad(password string, port uint16, otherPorts ...uint16) 
 		<-ended
 	})
 	return l
+}
+
+// StartOver continues in a database that was emptied on purpose. It fails the test if the table is still there.
+func (l *RowLoad) StartOver() {
+	l.t.Helper()
+	l.mu.Lock()
+	l.confirmed = nil
+	l.mu.Unlock()
+	l.Query(createTable)
+	Eventually(l.t, time.Minute, "the new table has a row", func() bool { return l.err() == nil })
 }
 
 // run inserts numbers until ctx ends. After an error it connects again.
