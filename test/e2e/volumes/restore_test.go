@@ -62,7 +62,7 @@ func TestRestoreBringsReplicasBack(t *testing.T) {
 	}
 
 	site := harness.NewSite(t, 1)
-	s := &shop{Daemon: site.Nodes[0], site: site, dir: old.dir}
+	s := &shop{Daemon: site.Nodes[0], site: site, dir: old.dir, project: old.project}
 	s.write(brokers)
 	importAll := func() {
 		for name, file := range backup {
@@ -119,28 +119,27 @@ func TestStagingRunsBesideProduction(t *testing.T) {
 	delete(backup, "shop_data")
 	s.ExpectSatl(0, "", "volume clone shop_data staging_data")
 	const asStaging = " --label com.docker.stack.namespace=staging "
-	staging := s.compose + "-p staging "
+	staging := *s
+	staging.project, staging.compose = "staging", s.compose+"-p staging "
 	for name, file := range backup {
 		_, home := s.task("cache")
 		elsewhere := "--node " + harness.Node(t, s.other(home)) + " " + name
 		s.ExpectSatl(0, "", "volume import"+asStaging+elsewhere+" "+file)
-		s.ExpectSatl(1, "import it under another name", staging+"up")
+		s.ExpectSatl(1, "import it under another name", staging.compose+"up")
 		s.ExpectSatl(0, "", "volume rm "+elsewhere)
 
 		s.ExpectSatl(0, "If project staging does not have that service", "volume import"+asStaging+"staging_cache "+file)
 		s.ExpectSatl(0, "If project shop does not have that service", "volume import tested "+file)
 	}
-	s.ExpectSatl(0, "add `hostname: "+host+"`", staging+"up")
-	s.ExpectSatl(0, "rows", staging+"exec -T queue cat /data/"+host)
-	s.ExpectSatl(0, "rows", staging+"exec -T cache cat /data/dump")
-	s.ExpectSatl(0, "", staging+"exec -T queue rm /data/"+host)
-	s.ExpectSatl(0, "", staging+"exec -T cache mv /data/dump /data/staged")
+	staging.run("up", "add `hostname: "+host+"`")
+	staging.expect("queue", "cat /data/"+host+"; rm /data/"+host, "rows")
+	staging.expect("cache", "cat /data/dump; echo staged >/data/dump", "rows")
 
 	s.run("restart", "")
-	s.ExpectSatl(0, "", staging+"restart")
+	staging.run("restart", "")
 	s.expectBrokers("rows")
-	s.ExpectSatl(0, "staged", staging+"exec -T cache ls /data")
-	s.ExpectSatl(0, "Removing volume staging_cache", staging+"down -v")
+	staging.expect("cache", "cat /data/dump", "staged")
+	staging.run("down -v", "Removing volume staging_cache")
 	s.crash("cache")
 	s.expectBrokers("rows")
 

@@ -18,6 +18,7 @@ type shop struct {
 	*harness.Daemon
 	site    *harness.Site
 	dir     string
+	project string
 	compose string
 }
 
@@ -30,7 +31,7 @@ func newShop(t *testing.T) *shop {
 		site.AddNode()
 	}
 	site.Join(1, "worker")
-	s := &shop{Daemon: site.Nodes[0], site: site, dir: dir + "/shop"}
+	s := &shop{Daemon: site.Nodes[0], site: site, dir: dir + "/shop", project: "shop"}
 	s.ExpectSatl(0, "", "swarm update --preset production")
 	return s
 }
@@ -51,7 +52,7 @@ func (s *shop) task(service string) (container string, node *harness.Daemon) {
 	s.T.Helper()
 	var tasks []harness.Task
 	harness.Eventually(s.T, time.Minute, service+" has one task", func() bool {
-		tasks = s.Running("shop_" + service)
+		tasks = s.Running(s.project + "_" + service)
 		return len(tasks) == 1
 	})
 	i := slices.IndexFunc(s.site.Nodes, func(d *harness.Daemon) bool { return harness.Node(s.T, d) == tasks[0].NodeID })
@@ -84,7 +85,7 @@ func (s *shop) crash(service string) {
 func (s *shop) awaitStatus(service, want string) {
 	s.T.Helper()
 	harness.Eventually(s.T, time.Minute, "the status says: "+want, func() bool {
-		out, _ := s.Satl("status", "shop_"+service)
+		out, _ := s.Satl("status", s.project+"_"+service)
 		return strings.Contains(strings.Join(strings.Fields(out), " "), want)
 	})
 }

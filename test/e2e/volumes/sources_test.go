@@ -62,7 +62,7 @@ func TestUnmountedDiskWaitsAfterDown(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			harness.Parallel(t)
 			site := harness.NewSite(t, 1)
-			s := &shop{Daemon: site.Nodes[0], site: site, dir: t.TempDir() + "/shop"}
+			s := &shop{Daemon: site.Nodes[0], site: site, dir: t.TempDir() + "/shop", project: "shop"}
 			s.write(`services: {db: {<<: *app, deploy: *quick, volumes: ["` + source + `:/data"]}}`)
 			disk := s.dir + "/disk"
 			must(t, os.Mkdir(disk, 0o755))
