@@ -4,12 +4,10 @@
 package zfs
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
-	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -152,57 +150,6 @@ func (d Datasets) Get(ctx context.Context, name string, properties ...string) ([
 		return nil, fmt.Errorf("zfs list printed %d columns, not %d: %q", len(values), len(properties), out)
 	}
 	return values, nil
-}
-
-// Prepare creates the datasets of Parts below the root, which must exist.
-func (d Datasets) Prepare(ctx context.Context) error {
-	if err := CheckRoot(d.Root); err != nil {
-		return err
-	}
-	for _, part := range d.Parts {
-		name := d.Root + "/" + part
-		found, ok, err := d.One(ctx, name)
-		if err != nil {
-			return err
-		}
-		if ok && found.State != d.State {
-			return errForeign(found, d.State)
-		}
-		if ok {
-			continue
-		}
-		if err := d.createPart(ctx, name); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// PrepareFor creates the part that a dataset belongs below, and reports whether that dataset exists.
-func (d Datasets) PrepareFor(ctx context.Context, name string) (exists bool, err error) {
-	if err := cmp.Or(CheckRoot(d.Root), d.Check(name)); err != nil {
-		return false, err
-	}
-	all, err := d.list(ctx, "-t", "filesystem", "-o", listColumns, "-r", path.Dir(name))
-	switch {
-	case err != nil:
-		return false, err
-	case len(all) == 0:
-		return false, d.createPart(ctx, path.Dir(name))
-	case all[0].State != d.State:
-		return false, errForeign(all[0], d.State)
-	}
-	return slices.ContainsFunc(all, func(found Dataset) bool { return found.Name == name }), nil
-}
-
-func (d Datasets) createPart(ctx context.Context, name string) error {
-	// Images hold programs, so exec must be on whatever the parent dataset says.
-	_, err := d.Call(ctx, "create", "-o", "canmount=off", "-o", "mountpoint=none", "-o", "exec=on", "-o", "setuid=on",
-		"-o", stateProperty+"="+d.State, name)
-	if err == nil || errors.Is(err, ErrExists) { // two volumes may be the first
-		return nil
-	}
-	return cmp.Or(d.CheckRootExists(ctx), err)
 }
 
 // CheckRootExists returns an errdefs.ErrNotFound if the root does not exist, as when its pool is
