@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 
 	"satld/internal/host/finding"
@@ -33,10 +34,10 @@ func doctor(args []string, stdout, _ io.Writer) error {
 		}
 	}
 	ctx := context.Background()
-	return printFindings(stdout, append(cfg.checkStart(ctx), cfg.findings(ctx, checkup{
+	return printFindings(stdout, slices.Concat(cfg.checkStart(ctx), cfg.findings(ctx, checkup{
 		runtime: jail.Check(ctx, cfg.Runtime), networks: network.Check(ctx, cfg.networks(nil)),
 		nft: func() finding.Finding { return nft.Check(ctx) },
-	})...))
+	}), checkJailService(ctx, rcSubr)))
 }
 
 // checkStart makes the checks that a running daemon has passed, and asks it for what only it knows.

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -158,6 +159,17 @@ func TestRCScript(t *testing.T) {
 	}
 	s.does("cleanup", 0, "")
 	s.await("cleanup cleanup --config " + config + " --log-level debug\n")
+}
+
+// TestRCScriptStopsBeforeJails checks the lines that rcorder(8) reads. At shutdown, a script
+// runs before those that it requires, and rc.d/jail would remove the jails of tasks.
+func TestRCScriptStopsBeforeJails(t *testing.T) {
+	script := read(t, "../../packaging/freebsd/satld.rc")
+	for _, line := range []string{`REQUIRE:.* jail`, `KEYWORD:.* shutdown`} {
+		if !regexp.MustCompile(`(?m)^# ` + line + `( |$)`).MatchString(script) {
+			t.Errorf("no line matches %q", line)
+		}
+	}
 }
 
 // TestRCScriptRestarts checks that satld is restarted after it exits by itself,
