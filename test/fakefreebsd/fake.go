@@ -203,7 +203,7 @@ func (f *Fake) Leftovers() (left []string) {
 	add("anchor", w.PF.AnchorNames()...)
 	add("limit", w.Rctl...)
 	for set := range w.Rulesets {
-		if set != jailRuleset {
+		if standardRulesets()[set] == nil {
 			add("devfs ruleset", strconv.Itoa(set))
 		}
 	}

@@ -88,10 +88,8 @@ func Install(t testing.TB) *Fake {
 			"kern.racct.enable": "0", "net.inet.ip.forwarding": "0", "net.pf.filter_local": "0", "kern.boot_id": "6f1d0f6e-2f6e-11f0-8f0a-589cfc000001",
 			"net.inet6.ip6.forwarding": "0",
 		},
-		Rulesets: map[int]map[int]string{
-			jailRuleset: {100: "include 1", 200: "include 2", 300: "include 3", 400: "path fuse unhide", 500: "path zfs unhide"},
-		},
-		Knobs: world.Knobs{Release: 15},
+		Rulesets: standardRulesets(),
+		Knobs:    world.Knobs{Release: 15},
 	}
 	if err := w.PF.Load("", MainRuleset); err != nil {
 		t.Fatal(err)
@@ -102,8 +100,22 @@ func Install(t testing.TB) *Fake {
 	return f
 }
 
-// jailRuleset is the ruleset of devfs that a host has for jails.
-const jailRuleset = 4
+// standardRulesets returns the rulesets of devfs that a host has for jails, with only one of the old terminals.
+func standardRulesets() map[int]map[int]string {
+	show := func(patterns ...string) map[int]string {
+		rules := make(map[int]string)
+		for i, pattern := range patterns {
+			rules[100*(i+1)] = "path " + pattern + " unhide"
+		}
+		return rules
+	}
+	return map[int]map[int]string{
+		1: {100: "hide"},
+		2: show("null", "zero", "crypto", "random", "urandom"),
+		3: show("ptyp*", "ptmx", "pts", "pts/*", "fd", "fd/*", "stdin", "stdout", "stderr"),
+		4: {100: "include 1", 200: "include 2", 300: "include 3", 400: "path fuse unhide", 500: "path zfs unhide"},
+	}
+}
 
 // toolDir returns the directory of the program that fakes all tools.
 var toolDir = sync.OnceValues(func() (string, error) { return testutil.Build("satld/test/fakefreebsd/tool") })

@@ -83,7 +83,7 @@ func checkJailSupports(spec oci.Spec) error {
 	}
 }
 
-// jailMounts returns the standard mounts. Prepare replaces the ruleset of a jail with devices.
+// jailMounts returns the standard mounts. Prepare replaces the ruleset of a jail that needs its own.
 func jailMounts(spec oci.Spec) []specs.Mount {
 	if spec.OS != "linux" {
 		return []specs.Mount{

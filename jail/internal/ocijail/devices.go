@@ -22,7 +22,6 @@ var literalName = regexp.MustCompile(`^[^\s*?\[\\]{1,199}$`)
 
 // checkDevices returns an error for devices that devfs cannot give to a jail as requested.
 func checkDevices(spec oci.Spec) error {
-	replacesDev := slices.ContainsFunc(spec.Mounts, func(m oci.Mount) bool { return path.Clean(m.Target) == "/dev" })
 	for _, d := range spec.Devices {
 		host := path.Clean(d.Host)
 		readWrite := strings.Contains(d.Access, "r") && strings.Contains(d.Access, "w")
@@ -35,11 +34,16 @@ func checkDevices(spec oci.Spec) error {
 			return fault.NotSupported("device %s: a jail's access cannot be limited to %q: use rw", d.Host, d.Access)
 		case host == "/dev/tun" || host == "/dev/tap" || host == "/dev/net/tun":
 			return fault.NotSupported("device %s: a jail needs one with a number, such as /dev/%s0", d.Host, path.Base(host))
-		case replacesDev:
+		case replacesDev(spec):
 			return fault.Invalid("device %s: the mount at /dev would hide it", d.Host)
 		}
 	}
 	return nil
+}
+
+// replacesDev reports whether a jail has a mount of its own instead of devfs.
+func replacesDev(spec oci.Spec) bool {
+	return slices.ContainsFunc(spec.Mounts, func(m oci.Mount) bool { return path.Clean(m.Target) == "/dev" })
 }
 
 // FindDevices returns an error if the host lacks a device of a jail.

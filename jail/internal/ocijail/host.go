@@ -60,7 +60,7 @@ func New(ctx context.Context, dir oci.StateDir, memoryDir, path string, self []s
 		jailSweeper: &jailSweeper{
 			records: records, states: states, memory: memory, tool: runTool, log: log, soon: make(chan struct{}, 1),
 			warnedDying: make(map[string]bool), warned: make(map[string]time.Time),
-			rulesets: &jailRulesets{dir: filepath.Join(string(dir.Dir), "rulesets"), tool: runTool},
+			rulesets: &jailRulesets{dir: filepath.Join(string(dir.Dir), "rulesets"), tool: runTool, log: log, jailed: inJail(ctx)},
 		},
 		dir: dir, roots: filepath.Join(real, "containers"), limits: HasLimits(ctx),
 		release: newOcijailRelease(ctx, path, runTool),
@@ -163,6 +163,9 @@ func makeDir(rootfs, dir string) error {
 
 // Created implements oci.Host.
 func (h *freebsdHost) Created(ctx context.Context, spec oci.Spec) error {
+	if err := checkHidden(spec, h.mountedRoot(spec)); err != nil {
+		return err
+	}
 	if h.limits {
 		if err := h.tool.addLimits(ctx, limitRules(spec.ID, spec.Limits)); err != nil {
 			return fmt.Errorf("limit container %s: %w", spec.ID, err)

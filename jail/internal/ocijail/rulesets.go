@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -37,25 +38,39 @@ func (r ruleset) mountOption() string { return fmt.Sprintf("ruleset=%d", r) }
 // number makes delset delete it last.
 func ownerRule(jail string) string { return fmt.Sprintf("65000 path satld/%.190s hide", jail) }
 
-// jailRulesets gives each jail with devices its own ruleset. It recognizes them by their ownerRule
-// and stores no numbers, because a number may be the administrator's after a reboot.
+// jailRulesets gives a jail its own ruleset if it has devices, or if the standard one was changed. It
+// recognizes them by their ownerRule and stores no numbers, because a number may be the administrator's
+// after a reboot.
 type jailRulesets struct {
-	dir  string // has an empty file for each jail that may have a ruleset
-	tool tool
+	dir    string // has an empty file for each jail that may have a ruleset
+	tool   tool
+	log    *slog.Logger
+	jailed bool // satld runs in a jail, where it can neither read nor change rules
 
 	claiming sync.Mutex
 }
 
-// grant creates the ruleset for a jail's devices, if it has any, and names it in the bundle.
+// grant creates a jail's own ruleset, if it needs one, and names it in the bundle.
 func (j *jailRulesets) grant(ctx context.Context, spec oci.Spec, config *specs.Spec) error {
-	if len(spec.Devices) == 0 {
-		return nil
+	if j.jailed && len(spec.Devices) == 0 {
+		return nil // checkHidden looks at the result
 	}
-	rules, err := deviceRules(os.DirFS("/dev"), spec)
+	standard, err := j.readStandard(ctx)
 	if err != nil {
 		return err
 	}
-	set, err := j.create(ctx, spec.ID, rules)
+	if len(spec.Devices) == 0 && !standard.changed() {
+		return nil
+	}
+	if standard.defect != "" {
+		j.log.Warn("standard devfs ruleset is unusable; using built-in rules", "task_id", spec.TaskID, "jail", spec.ID,
+			"ruleset", int(standardRuleset), "reason", standard.defect)
+	}
+	devices, err := deviceRules(os.DirFS("/dev"), spec)
+	if err != nil {
+		return err
+	}
+	set, err := j.create(ctx, spec.ID, append(standard.forJail(), devices...))
 	if err != nil {
 		return fmt.Errorf("create the devfs ruleset of container %s: %w", spec.ID, err)
 	}
@@ -67,22 +82,8 @@ func (j *jailRulesets) grant(ctx context.Context, spec oci.Spec, config *specs.S
 	return nil
 }
 
-// create makes a ruleset with the standard rules and more. After an error, remove deletes what it has made.
-func (j *jailRulesets) create(ctx context.Context, jail string, more []string) (ruleset, error) {
-	// Copy the standard rules. "include 4" would show all devices: that ruleset hides them with
-	// an include of its own, and the kernel follows only one level.
-	standard, err := j.rule(ctx, standardRuleset, "show")
-	if err != nil {
-		return 0, err
-	}
-	var rules []string
-	for line := range strings.Lines(standard) {
-		_, unnumbered, _ := strings.Cut(line, " ")
-		rules = append(rules, unnumbered)
-	}
-	if len(rules) == 0 {
-		return 0, fmt.Errorf("ruleset %d, which hides the host's devices, is empty: run sysrc devfs_load_rulesets=YES and service devfs restart", standardRuleset)
-	}
+// create makes a jail's ruleset. After an error, remove deletes what it has made.
+func (j *jailRulesets) create(ctx context.Context, jail string, rules []string) (ruleset, error) {
 	if err := os.MkdirAll(j.dir, 0o700); err != nil {
 		return 0, err
 	}
@@ -93,7 +94,7 @@ func (j *jailRulesets) create(ctx context.Context, jail string, more []string) (
 	if err != nil {
 		return 0, err
 	}
-	for i, rule := range append(rules, more...) {
+	for i, rule := range rules {
 		if _, err := j.rule(ctx, set, fmt.Sprintf("add %d %s", i+1, rule)); err != nil {
 			return 0, err
 		}

@@ -14,14 +14,18 @@ import (
 	"satld/jail/internal/oci"
 )
 
+// mountedRoot returns the view of a jail's root that has its mounts.
+func (h *freebsdHost) mountedRoot(spec oci.Spec) string {
+	if spec.ReadOnly { // ocijail mounts in a read-only view of the root
+		return filepath.Join(h.states.driver.root, spec.ID, "readonly_root")
+	}
+	return spec.Rootfs
+}
+
 // createSymlinks creates the links of a jail whose mounts exist.
 func (h *freebsdHost) createSymlinks(spec oci.Spec) error {
-	mounted := spec.Rootfs
-	if spec.ReadOnly { // ocijail mounts in a read-only view of the root
-		mounted = filepath.Join(h.states.driver.root, spec.ID, "readonly_root")
-	}
 	for _, l := range spec.Symlinks {
-		if err := createSymlink(l, spec, mounted); err != nil {
+		if err := createSymlink(l, spec, h.mountedRoot(spec)); err != nil {
 			return fmt.Errorf("create link %s in container %s: %w", l.Path, spec.ID, err)
 		}
 	}

@@ -102,6 +102,10 @@ func changes(calls []call) (lines []string) {
 			if len(c.Args) < 2 || c.Args[0] == "-g" || looks || verb("down") {
 				continue
 			}
+		case "devfs":
+			if verb("show", "showsets") {
+				continue
+			}
 		case "route":
 			if verb("get") {
 				continue

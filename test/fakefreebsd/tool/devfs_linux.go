@@ -4,12 +4,59 @@ package main
 
 import (
 	"maps"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
 )
 
-// The fake only stores the rules of devfs(8). Its mounts always show the standard devices.
+// The rules of devfs(8) apply once, at the mount, and only to fd and hostDevices. A mount always
+// shows the standard devices, such as null.
+
+// hostDevices are empty files that stand for devices of the host, by their types.
+var hostDevices = map[string]string{"mem": "mem", "pf": "", "bpf": "", "vtbd0": "disk"}
+
+// showsDevice reports whether a ruleset leaves a name visible. Like the kernel, it follows one level of includes.
+func (c *call) showsDevice(set int, name string) bool {
+	visible := true
+	var apply func(set, depth int)
+	apply = func(set, depth int) {
+		for _, number := range slices.Sorted(maps.Keys(c.w.Rulesets[set])) {
+			action := actionOn(c.w.Rulesets[set][number], name)
+			if len(action) == 0 {
+				continue
+			}
+			switch action[0] {
+			case "hide", "unhide":
+				visible = action[0] == "unhide"
+			case "include":
+				if included, err := strconv.Atoi(action[1]); err == nil && depth > 0 {
+					apply(included, depth-1)
+				}
+			}
+		}
+	}
+	apply(set, 1)
+	return visible
+}
+
+// actionOn returns the words of a rule after its condition, or nil if a name does not meet that.
+func actionOn(rule, name string) []string {
+	words := strings.Fields(rule)
+	switch words[0] {
+	case "type":
+		if words[1] != hostDevices[name] {
+			return nil
+		}
+		return words[2:]
+	case "path":
+		if matches, err := path.Match(words[1], name); err != nil || !matches {
+			return nil
+		}
+		return words[2:]
+	}
+	return words
+}
 
 func showRulesets(c *call) error {
 	for _, set := range slices.Sorted(maps.Keys(c.w.Rulesets)) {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -38,8 +39,12 @@ func (c *call) mountOne(kind, from, onto string, options []string) error {
 	}
 	var flags uintptr
 	var data []string
+	var ruleset int
 	for _, opt := range options {
-		key, _, _ := strings.Cut(opt, "=")
+		key, value, _ := strings.Cut(opt, "=")
+		if n, err := strconv.Atoi(value); err == nil && key == "ruleset" {
+			ruleset = n
+		}
 		if flag, ok := mountFlags[key]; ok {
 			flags |= flag
 		} else if slices.Contains(keys, key) {
@@ -48,7 +53,7 @@ func (c *call) mountOne(kind, from, onto string, options []string) error {
 			return fmt.Errorf("mount option <%s> is unknown: %w", key, syscall.EINVAL)
 		}
 	}
-	if kind == "devfs" && !slices.ContainsFunc(data, func(o string) bool { return strings.HasPrefix(o, "ruleset=") }) {
+	if kind == "devfs" && ruleset == 0 {
 		c.w.Wrong("devfs on %s without a ruleset shows every device of the host", onto)
 	}
 	if kind != "nullfs" {
@@ -71,7 +76,7 @@ func (c *call) mountOne(kind, from, onto string, options []string) error {
 		}
 		err := unix.Mount(kind, onto, "tmpfs", flags, "mode=755")
 		if err == nil && kind == "devfs" {
-			err = fillDevfs(onto, slices.Contains(data, "rule=path shm unhide"))
+			err = c.fillDevfs(onto, ruleset, slices.Contains(data, "rule=path shm unhide"))
 		}
 		return err
 	})
@@ -120,9 +125,17 @@ func (c *call) recordMount(m world.Mount, mount func() error) error {
 	return err
 }
 
-// fillDevfs creates the devices that devfs shows with ruleset 4, and the
+// fillDevfs creates the devices that devfs shows with a ruleset, and the
 // directory of the Linuxulator.
-func fillDevfs(dir string, shm bool) error {
+func (c *call) fillDevfs(dir string, ruleset int, shm bool) error {
+	for name := range hostDevices {
+		if !c.showsDevice(ruleset, name) {
+			continue
+		}
+		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+			return err
+		}
+	}
 	for name, minor := range map[string]uint32{"null": 3, "zero": 5, "full": 7, "random": 8, "urandom": 9} {
 		file := filepath.Join(dir, name)
 		if err := unix.Mknod(file, unix.S_IFCHR, int(unix.Mkdev(1, minor))); err != nil {
@@ -136,6 +149,9 @@ func fillDevfs(dir string, shm bool) error {
 		if err := os.Mkdir(filepath.Join(dir, "shm"), 0o755); err != nil {
 			return err
 		}
+	}
+	if !c.showsDevice(ruleset, "fd") {
+		return syscall.EOPNOTSUPP // when ocijail creates the mount point
 	}
 	return os.Mkdir(filepath.Join(dir, "fd"), 0o755)
 }
