@@ -163,9 +163,10 @@ func TestRCScript(t *testing.T) {
 
 // TestRCScriptStopsBeforeJails checks the lines that rcorder(8) reads. At shutdown, a script
 // runs before those that it requires, and rc.d/jail would remove the jails of tasks.
+// At boot, requiring it must not move satld behind the securelevel, which forbids kldload(8).
 func TestRCScriptStopsBeforeJails(t *testing.T) {
 	script := read(t, "../../packaging/freebsd/satld.rc")
-	for _, line := range []string{`REQUIRE:.* jail`, `KEYWORD:.* shutdown`} {
+	for _, line := range []string{`REQUIRE:.* jail`, `BEFORE:.* securelevel`, `KEYWORD:.* shutdown`} {
 		if !regexp.MustCompile(`(?m)^# ` + line + `( |$)`).MatchString(script) {
 			t.Errorf("no line matches %q", line)
 		}
