@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"satld/internal/host/finding"
 	"satld/internal/host/platform"
 	"satld/jail/internal/ocijail"
 )
@@ -57,6 +58,15 @@ func HasDevice(name string) bool {
 	}
 	_, err := os.Stat(name)
 	return err == nil
+}
+
+// CheckDevices returns whether the host's rules hide its devices from containers. They can change at
+// any time, so it runs tools, unlike Manager.Findings.
+func CheckDevices(ctx context.Context) []finding.Finding {
+	if platform.OS != "freebsd" {
+		return nil
+	}
+	return ocijail.CheckDevfs(ctx)
 }
 
 // needsTrial reports whether a spec has options that only the kernel can judge.

@@ -75,8 +75,7 @@ func TestJailWithChangedStandardRuleset(t *testing.T) {
 			if set := n.rulesetOf(plain.ID); (set == "") != c.shares {
 				t.Errorf("the jail's own ruleset is %q", set)
 			}
-			found := n.Findings()
-			if f := found[len(found)-1]; f.Topic != "devfs" || !strings.HasPrefix(f.Severity.String()+": "+f.Text, c.finding) {
+			if f := CheckDevices(t.Context())[0]; !strings.HasPrefix(f.Severity.String()+": "+f.Text, c.finding) {
 				t.Errorf("got %+v, want %q", f, c.finding)
 			}
 			n.remove(plain.ID)

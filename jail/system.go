@@ -109,7 +109,7 @@ func Check(ctx context.Context, path string) []finding.Finding {
 	return out
 }
 
-// Findings returns the results of Check. It does not run the runtime again.
+// Findings returns the results of Check. It runs no program.
 func (m *Manager) Findings() []finding.Finding { return m.host.Findings() }
 
 // Warnings returns the Findings that are warnings or worse.

@@ -22,6 +22,7 @@ import (
 	"satld/internal/host/meter"
 	"satld/internal/host/sockets"
 	"satld/internal/model/diskspace"
+	"satld/jail"
 	"satld/network"
 	"satld/network/wireguard"
 	"satld/pf"
@@ -45,7 +46,7 @@ type checkup struct {
 
 // findings returns the results of all checks of the host, for the start, `docker info` and `satld doctor`.
 func (c Config) findings(ctx context.Context, u checkup) []finding.Finding {
-	return slices.Concat(c.remarks(), u.runtime, u.networks.Findings, c.checkFilter(ctx, u), filterlimits.Check(ctx),
+	return slices.Concat(c.remarks(), u.runtime, jail.CheckDevices(ctx), u.networks.Findings, c.checkFilter(ctx, u), filterlimits.Check(ctx),
 		resetFindings(sockets.CheckDrop()), c.checkDataset(ctx), []finding.Finding{protect(), checkDisk(ctx, c.StateDir)})
 }
 

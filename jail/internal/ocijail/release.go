@@ -134,19 +134,14 @@ const RacctTopic finding.Topic = "racct"
 
 // Check returns the findings of a host with ocijail at path. The first is about ocijail.
 func Check(ctx context.Context, path string) []finding.Finding {
-	return hostFindings(ctx, newOcijailRelease(ctx, path, runTool), HasLimits(ctx), &jailRulesets{tool: runTool, jailed: inJail(ctx)})
+	return (&freebsdHost{limits: HasLimits(ctx), release: newOcijailRelease(ctx, path, runTool)}).Findings()
 }
 
-// Findings implements oci.Host. It reads the devfs rules again, because they can change at any time.
 func (h *freebsdHost) Findings() []finding.Finding {
-	return hostFindings(context.Background(), h.release, h.limits, h.rulesets)
-}
-
-func hostFindings(ctx context.Context, release *ocijailRelease, limits bool, rulesets *jailRulesets) []finding.Finding {
 	racct := RacctTopic.OK("limits of memory, CPU and processes are enforced")
-	if !limits {
+	if !h.limits {
 		racct = RacctTopic.Warning("limits of memory, CPU and processes are accepted but not enforced until the host boots with kern.racct.enable=1",
 			"echo kern.racct.enable=1 >> /boot/loader.conf")
 	}
-	return append([]finding.Finding{release.finding(), racct}, rulesets.findings(ctx)...)
+	return []finding.Finding{h.release.finding(), racct}
 }

@@ -179,12 +179,12 @@ func (s standardRules) finding() finding.Finding {
 	return devfsTopic.OK(name + " hides the host's devices from jails")
 }
 
-// findings checks the standard ruleset.
-func (j *jailRulesets) findings(ctx context.Context) []finding.Finding {
-	if j.jailed {
+// CheckDevfs returns what the standard ruleset shows to jails. In a jail, which cannot read it, there is no finding.
+func CheckDevfs(ctx context.Context) []finding.Finding {
+	if inJail(ctx) {
 		return nil
 	}
-	standard, err := j.readStandard(ctx)
+	standard, err := (&jailRulesets{tool: runTool}).readStandard(ctx)
 	if err != nil {
 		return []finding.Finding{devfsTopic.Unchecked(err)}
 	}
