@@ -18,6 +18,7 @@ import (
 	"satld/cluster/objects"
 	"satld/internal/model/hostdrops"
 	"satld/internal/model/portaddr"
+	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
@@ -70,7 +71,7 @@ func isIn(s *api.Service, networkID string) bool {
 
 // droppedTraffic returns the trouble of a service with a serving task whose clients the firewall of its node keeps away.
 func (in Input) droppedTraffic() trouble {
-	if in.Service.JobStatus != nil {
+	if traits.LifetimeOf(&in.Service.Spec).IsJob() {
 		return trouble{}
 	}
 	for _, t := range in.Tasks {
