@@ -126,6 +126,14 @@ func TestScalingDownReplacesNoTask(t *testing.T) {
 	}
 }
 
+func TestChoiceOfOrderReplacesNoTask(t *testing.T) {
+	old, shown := storeWithPreset(t, presetSpec(t, presetProbe+presetVolume, ""), nil, production)
+	shown.UpdateConfig.Order = swarm.UpdateOrderStartFirst
+	if edited, _ := storeWithPreset(t, shown, old, production); edited.Spec.Task.String() != old.Spec.Task.String() {
+		t.Errorf("the template has become %v", &edited.Spec.Task)
+	}
+}
+
 func TestStartFirstReturnsUnlessStopFirstWasChosen(t *testing.T) {
 	for _, chosen := range []facts.Settings{0, facts.UpdateOrder} {
 		service, shown := storeWithPreset(t, presetSpec(t, presetProbe, ""), nil, production)

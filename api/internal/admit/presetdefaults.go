@@ -175,7 +175,12 @@ func (t presetTarget) hasOnlyReadiness() bool {
 // recoversData reports whether a start may include the recovery from a crash. No database is updated start-first.
 func (t presetTarget) recoversData() bool {
 	_, writes := t.description().Written()
-	return writes && !t.updatesStartFirst() && t.replacesByCount()
+	if !writes || !t.replacesByCount() {
+		return false
+	}
+	// The choice of start-first alone must not replace the tasks, which would run two of them on the data.
+	recovered := t.hadPreset() && t.keepsMounts() && facts.Filled(t.current.Spec.Annotations.Labels).Has(facts.Recovery)
+	return recovered || !t.updatesStartFirst()
 }
 
 func (t presetTarget) isSoleWithData() bool {

@@ -42,10 +42,10 @@ func (p *project) endReplica() {
 
 // startFirst deploys the database with that order, which only an unnamed volume overrules.
 func startFirst(p *project) {
-	if p.current.Source != "" {
-		p.compose(p.current, 0, "stop") // or two servers would run, as the order says
+	next := p.current // with a new release, two servers would run, as the order says
+	if p.current.Source == "" {
+		next = p.nextRelease()
 	}
-	next := p.nextRelease()
 	next.Order = "start-first"
 	p.deploy(next)
 	p.check("the edit to start-first")
