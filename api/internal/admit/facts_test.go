@@ -134,6 +134,14 @@ func TestChoiceOfOrderReplacesNoTask(t *testing.T) {
 	}
 }
 
+func TestPresetLeavesNoSettingBehind(t *testing.T) {
+	service, shown := storeWithPreset(t, presetSpec(t, presetProbe+presetVolume, ""), nil, production)
+	shown.Labels[preset.Label] = preset.None
+	if _, shown = storeWithPreset(t, shown, service, production); shown.UpdateConfig != nil || len(shown.Labels) != 1 {
+		t.Errorf("updates %+v, labels %v", shown.UpdateConfig, shown.Labels)
+	}
+}
+
 func TestStartFirstReturnsUnlessStopFirstWasChosen(t *testing.T) {
 	for _, chosen := range []facts.Settings{0, facts.UpdateOrder} {
 		service, shown := storeWithPreset(t, presetSpec(t, presetProbe, ""), nil, production)
@@ -143,7 +151,7 @@ func TestStartFirstReturnsUnlessStopFirstWasChosen(t *testing.T) {
 		service, shown = storeWithPreset(t, shown, service, production)
 		shown.TaskTemplate.ContainerSpec.Mounts = nil
 		warnings := presetTarget{ServiceSpec: shown, current: service}.apply()
-		warned := strings.Contains(strings.Join(warnings, "\n"), "back to start-first")
+		warned := strings.Contains(strings.Join(warnings, "\n"), "order to start-first")
 		if want := chosen == 0; startsFirst(shown.UpdateConfig) != want || warned != want {
 			t.Errorf("chosen %q: order %s, warnings %q", chosen, shown.UpdateConfig.Order, warnings)
 		}

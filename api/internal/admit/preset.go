@@ -73,7 +73,10 @@ func (t presetTarget) apply() (warnings []string) {
 	}
 	t.Labels = maps.Clone(t.Labels) // the other specs of a deploy see these
 	overlapped, record := startsFirst(t.UpdateConfig), facts.OfRequest(t.ServiceSpec)
-	unset := t.removeFilled(record)
+	touched := record.Filled|record.Unset != 0
+	if touched {
+		t.removeFilled(record)
+	}
 	complete := t.wanted() && t.mayReplaceTasks()
 	if complete {
 		putLabel(&t.Labels, preset.Label, preset.Production)
@@ -84,8 +87,10 @@ func (t presetTarget) apply() (warnings []string) {
 	if applies {
 		record.Filled = t.fill(complete)
 	}
-	returns := (record.Withdrawn & record.Filled).Has(facts.UpdateOrder)
-	record.Withdrawn = unset & t.storedWithDefaults() &^ record.Filled
+	beginsToOverlap := (record.Unset & record.Filled).Has(facts.UpdateOrder)
+	if touched || applies {
+		record.Unset = t.unsetChoices()
+	}
 	record.Settle(t.ServiceSpec, t.storedSpec())
 	if !applies {
 		return nil
@@ -97,8 +102,8 @@ func (t presetTarget) apply() (warnings []string) {
 		return []string{fmt.Sprintf("service %s: the preset changes its order to stop-first, because two of its tasks may now conflict: "+
 			"if they do not, set --update-order start-first again", t.Name)}
 	}
-	if returns {
-		return []string{fmt.Sprintf("service %s: the preset changes its order back to start-first: "+
+	if beginsToOverlap {
+		return []string{fmt.Sprintf("service %s: the preset changes its order to start-first: "+
 			"if two of its tasks must never run at once, set --update-order stop-first", t.Name)}
 	}
 	if complete && !t.hadPreset() {
@@ -115,15 +120,18 @@ func (t presetTarget) storedSpec() *api.ServiceSpec {
 	return &t.current.Spec
 }
 
-// storedWithDefaults returns the settings for which the store has Docker's defaults if they are unset.
-func (t presetTarget) storedWithDefaults() (settings facts.Settings) {
-	if t.UpdateConfig != nil {
-		settings |= facts.UpdateOrder | facts.FailureAction
+// unsetChoices returns facts.Record.Unset.
+func (t presetTarget) unsetChoices() (unset facts.Settings) {
+	if u := t.UpdateConfig; u != nil && u.Order == "" {
+		unset |= facts.UpdateOrder
 	}
-	if t.RollbackConfig != nil {
-		settings |= facts.RollbackOrder
+	if u := t.UpdateConfig; u != nil && u.FailureAction == "" {
+		unset |= facts.FailureAction
 	}
-	return settings
+	if r := t.RollbackConfig; r != nil && r.Order == "" {
+		unset |= facts.RollbackOrder
+	}
+	return unset
 }
 
 // fill writes the defaults that apply, and returns them. Those of the tasks need complete.
@@ -139,17 +147,14 @@ func (t presetTarget) fill(complete bool) (filled facts.Settings) {
 	return filled
 }
 
-// removeFilled leaves the spec with only the user's own settings. It returns the others, also those withdrawn earlier.
-func (t presetTarget) removeFilled(record facts.Record) (unset facts.Settings) {
-	if record.Filled|record.Withdrawn == 0 {
-		return 0
-	}
+// removeFilled leaves the spec with only the user's own settings.
+func (t presetTarget) removeFilled(record facts.Record) {
 	for _, d := range presetDefaults {
-		if record.Filled.Has(d.name) && d.remove(t.ServiceSpec) {
-			unset |= d.name
+		if record.Filled.Has(d.name) {
+			d.remove(t.ServiceSpec)
 		}
-		if record.Withdrawn.Has(d.name) && d.reset != nil && d.reset(t.ServiceSpec) {
-			unset |= d.name
+		if record.Unset.Has(d.name) && d.reset != nil {
+			d.reset(t.ServiceSpec)
 		}
 	}
 	if u := t.UpdateConfig; u != nil && *u == (swarm.UpdateConfig{Parallelism: 1}) {
@@ -158,7 +163,6 @@ func (t presetTarget) removeFilled(record facts.Record) (unset facts.Settings) {
 	if r := t.RollbackConfig; r != nil && *r == (swarm.UpdateConfig{Parallelism: 1, FailureAction: swarm.UpdateFailureActionPause}) {
 		t.RollbackConfig = nil
 	}
-	return unset
 }
 
 // mayReplaceTasks reports whether the preset may change the tasks' template. The cluster's preset restarts nothing,

@@ -52,8 +52,8 @@ var presetDefaults = []presetDefault{
 // setting is one value in a spec.
 type setting struct {
 	fill    func(*swarm.ServiceSpec) bool // sets it, unless it is set or would contradict others
-	remove  func(*swarm.ServiceSpec) bool // unsets it, unless it has another value
-	reset   func(*swarm.ServiceSpec) bool // likewise for the value that the store makes of an unset one; nil if there is none
+	remove  func(*swarm.ServiceSpec)      // unsets it, unless it has another value
+	reset   func(*swarm.ServiceSpec)      // likewise for the value that the store makes of an unset one; nil if there is none
 	ofTasks bool                          // a change replaces them
 }
 
@@ -67,20 +67,18 @@ func field[T comparable](of func(*swarm.ServiceSpec) *T, value T) setting {
 			*of(s) = value
 			return true
 		},
-		remove: func(s *swarm.ServiceSpec) bool {
-			if *of(s) != value {
-				return false
+		remove: func(s *swarm.ServiceSpec) {
+			if *of(s) == value {
+				*of(s) = unset
 			}
-			*of(s) = unset
-			return true
 		},
 	}
 }
 
 // choice is a field for which the store has Docker's default if it is unset.
 func choice(of func(*swarm.ServiceSpec) *string, value, dockers string) setting {
-	s, shown := field(of, value), field(of, dockers)
-	s.reset = func(spec *swarm.ServiceSpec) bool { return *of(spec) == "" || shown.remove(spec) }
+	s := field(of, value)
+	s.reset = field(of, dockers).remove
 	return s
 }
 
@@ -108,12 +106,10 @@ func probeLabel(name, value string) setting {
 }
 
 func label(of func(*swarm.ServiceSpec) *map[string]string, name, value string, valid func(*swarm.ServiceSpec) bool) setting {
-	remove := func(s *swarm.ServiceSpec) bool {
-		if (*of(s))[name] != value {
-			return false
+	remove := func(s *swarm.ServiceSpec) {
+		if (*of(s))[name] == value {
+			delete(*of(s), name)
 		}
-		delete(*of(s), name)
-		return true
 	}
 	fill := func(s *swarm.ServiceSpec) bool {
 		if _, set := (*of(s))[name]; set {

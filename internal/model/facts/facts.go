@@ -25,7 +25,7 @@ const (
 	itemMigration   = "migration"
 	itemMayComplete = "may-complete"
 	itemDockerTimes = "docker-times"
-	prefixWithdrawn = "unset-" // the name of a setting follows
+	prefixUnset     = "unset-" // the name of a setting follows
 )
 
 // Record has the facts about a service.
@@ -42,9 +42,9 @@ type Record struct {
 	// Filled has the settings that the preset has written into the spec. Clients send these back with an update, which
 	// may rule them out: start-first must not outlast the addition of a volume.
 	Filled Settings
-	// Withdrawn has those that the preset has taken back since, and that the store cannot leave unset. Clients send
+	// Unset has those that neither the preset nor the user has set, and that the store cannot leave unset. Clients send
 	// Docker's default for them, which is not the user's choice either.
-	Withdrawn Settings
+	Unset Settings
 }
 
 // OfRequest returns the record of a spec of Docker's API.
@@ -55,7 +55,7 @@ func OfRequest(spec *swarm.ServiceSpec) Record {
 		DockerTimes: DockerTimes(spec.Labels),
 		Stopped:     requestStopped(spec),
 		Filled:      Filled(spec.Labels),
-		Withdrawn:   listedSettings(spec.Labels[Label], prefixWithdrawn),
+		Unset:       listedSettings(spec.Labels[Label], prefixUnset),
 	}
 }
 
@@ -80,7 +80,7 @@ func Choose(spec *swarm.ServiceSpec, settings Settings) {
 	r := OfRequest(spec)
 	chosen := r
 	chosen.Filled &^= settings
-	chosen.Withdrawn &^= settings
+	chosen.Unset &^= settings
 	if r.MayComplete && settings.Has(RestartCondition) {
 		chosen.MayComplete = false
 		putWindowMark(spec.TaskTemplate.RestartPolicy, false)
@@ -102,8 +102,8 @@ func (r Record) putLabels(spec *swarm.ServiceSpec) {
 	if r.DockerTimes {
 		items = append(items, itemDockerTimes)
 	}
-	for _, name := range r.Withdrawn.names() {
-		items = append(items, prefixWithdrawn+name)
+	for _, name := range r.Unset.names() {
+		items = append(items, prefixUnset+name)
 	}
 	putLabel(spec, Label, strings.Join(items, ","))
 
