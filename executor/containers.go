@@ -157,6 +157,9 @@ func (a *containerAPI) Start(ctx context.Context, ref string) error {
 	if err != nil {
 		return err
 	}
+	if err := c.awaitHeldStop(ctx); err != nil {
+		return err
+	}
 	rec := c.record()
 	if rec.State == Running || rec.State == Restarting {
 		return cerrdefs.ErrNotModified.WithMessage("container " + rec.Name + " is already started")

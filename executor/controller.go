@@ -80,6 +80,9 @@ func (e *taskExecutor) Controller(t *api.Task) (exec.Controller, error) {
 func (c *controller) adopt(ctr *Container) {
 	e := c.executor
 	c.own(ctr)
+	if !ctr.holdable() { // a client's stop may have come before the task
+		e.supervisor.endHold(ctr)
+	}
 	relabelled := e.updateLabels(ctr, c.task())
 	e.bg.Go(func() { c.apply(e.bg.ctx, ctr, relabelled) })
 }
@@ -297,7 +300,8 @@ func (c *controller) halt(ctx context.Context, kill bool) error {
 		return nil
 	}
 	c.reportOverdue(ctr) // the label may have arrived while the daemon was away
-	ctr.change(func(r *Record) { r.Alone.Policy, r.Held = nil, false })
+	ctr.change(func(r *Record) { r.Alone.Policy = nil })
+	c.executor.supervisor.endHold(ctr)
 	halt := func() error { return c.executor.supervisor.halt(ctx, ctr, kill) }
 	return interrupted(ctx, c.executor.volumes.watching(ctx, ctr, halt))
 }

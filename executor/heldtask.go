@@ -23,7 +23,9 @@ const assignmentWait = 30 * time.Second
 
 // mayHold reports whether the container's task would outlast a client's stop. The caller holds the lock.
 func (c *Container) mayHold() bool {
-	if c.rec.Replica == "" || c.rec.Discarded {
+	// Earlier clients give only the ID, and their deploys remove the mark, also from a task that is held.
+	ofCompose := c.rec.OfCompose || c.rec.Replica != "" || c.rec.Held
+	if !ofCompose || c.rec.TaskID == "" || c.rec.OneOff || c.rec.Discarded {
 		return false
 	}
 	if c.task == nil { // this daemon has yet to get it
@@ -48,6 +50,32 @@ func (s *supervisor) hold(c *Container) {
 	c.mu.Unlock()
 	if held {
 		s.records.saveAsync(c) // the disk may be full
+	}
+}
+
+// endHold lets a held task end. The next daemon must know that too, because it gets no ended task.
+func (s *supervisor) endHold(c *Container) {
+	if c.record().Held {
+		s.records.updateAsync(c, func(r *Record) { r.Held = false })
+	}
+}
+
+// awaitHeldStop waits for the end of a client's stop. A tool whose stop has timed out may start the container next, and
+// the answer "already started" would leave it stopped.
+func (c *Container) awaitHeldStop(ctx context.Context) error {
+	c.mu.Lock()
+	stopping, done, stuck := c.rec.Held && c.rec.State.Live(), c.done, c.stuck
+	c.mu.Unlock()
+	if !stopping {
+		return nil
+	}
+	select {
+	case <-done:
+		return nil
+	case <-stuck:
+		return errStuck(c)
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 

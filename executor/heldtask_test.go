@@ -20,7 +20,9 @@ func TestClientStopsReplica(t *testing.T) {
 	// stopped returns the agent of a replica whose container a client has stopped long ago.
 	stopped := func(t *testing.T, b *bench, task *api.Task) *agent {
 		t.Helper()
-		task.Annotations.Labels = replica.NewID().Put(task.Annotations.Labels)
+		if !facts.OfCompose(task.ServiceAnnotations.Labels) {
+			task.Annotations.Labels = replica.NewID().Put(task.Annotations.Labels)
+		}
 		a := startAgent(t, b, task)
 		a.after(t, 2*time.Second, running)
 		if err := b.node.Stop(t.Context(), id, nil, ""); err != nil {
@@ -50,6 +52,42 @@ func TestClientStopsReplica(t *testing.T) {
 		a.after(t, time.Second, api.TaskStateFailed, "non-zero exit (1)")
 		if err := b.node.Start(t.Context(), id); !cerrdefs.IsConflict(err) {
 			t.Errorf("the start of a failed task returns %v", err)
+		}
+	})
+	leaderless(t, "one of several replicas", func(t *testing.T, b *bench, task *api.Task) {
+		task.ServiceAnnotations.Labels = map[string]string{}
+		facts.MarkCompose(task.ServiceAnnotations.Labels)
+		a := stopped(t, b, task)
+		unmarked := task.Copy()
+		unmarked.ServiceAnnotations.Labels = nil // as after the deploy of an earlier client
+		if err := a.c.Update(t.Context(), unmarked); err != nil {
+			t.Fatal(err)
+		}
+		starts(t, b, a, b.node.Start(t.Context(), id))
+	})
+	leaderless(t, "the daemon dies before it begins the stop", func(t *testing.T, b *bench, task *api.Task) {
+		b.leader.set(true, nil)
+		task.Annotations.Labels = replica.NewID().Put(task.Annotations.Labels)
+		a := startAgent(t, b, task)
+		a.after(t, 2*time.Second, running)
+		c, _ := b.node.containerAPI.registry.byID(id)
+		b.node.containerAPI.hold(c)
+		a.after(t, time.Second, running)
+		a = a.restart(t, b, task)
+		a.after(t, time.Second, running)
+		b.rt.end(id, 1)
+		a.after(t, time.Second, api.TaskStateFailed, "non-zero exit (1)")
+	})
+	leaderless(t, "a new daemon knows that the task has ended", func(t *testing.T, b *bench, task *api.Task) {
+		a := stopped(t, b, task)
+		if err := a.c.Shutdown(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		a.stop()
+		b.close()
+		b.open()
+		if err := b.node.Start(t.Context(), id); !cerrdefs.IsConflict(err) {
+			t.Errorf("the start returns %v", err)
 		}
 	})
 	leaderless(t, "neither a new daemon nor a missing leader starts it", func(t *testing.T, b *bench, task *api.Task) {
@@ -103,6 +141,7 @@ func TestClientStopsReplica(t *testing.T) {
 		"a migration ends": func(t *api.Task) {
 			t.Annotations.Labels, t.ServiceAnnotations.Labels = replica.NewID().Put(nil), map[string]string{}
 			facts.MarkMigration(t.ServiceAnnotations.Labels)
+			t.Spec.Restart = &api.RestartPolicy{Condition: api.RestartOnNone}
 		},
 	} {
 		leaderless(t, name, func(t *testing.T, b *bench, task *api.Task) {

@@ -318,7 +318,7 @@ func (s *supervisor) started(ctx context.Context, c *Container, pid int, at time
 // recordStart records that the main process runs.
 func (s *supervisor) recordStart(c *Container, pid int, at time.Time, adopted bool, policy healthcheck.Policy) error {
 	c.mu.Lock()
-	before, to := c.rec.State, Running
+	before, to, held := c.rec.State, Running, c.rec.Held
 	if before == Paused {
 		to = Paused
 	}
@@ -330,9 +330,9 @@ func (s *supervisor) recordStart(c *Container, pid int, at time.Time, adopted bo
 		}
 		if !adopted {
 			r.Boot, r.Error = s.boot, "" // an earlier start may have failed
-			if r.Held {
-				r.Held, r.ManuallyStopped = false, false
-			}
+		}
+		if r.Held && (!adopted || !r.Phase.Stops()) { // or the earlier daemon has died before it began the client's stop
+			r.Held, r.ManuallyStopped = false, false
 		}
 		if r.ExitCode = 0; before == Restarting {
 			r.Alone.Own = r.Alone.Next
@@ -355,7 +355,7 @@ func (s *supervisor) recordStart(c *Container, pid int, at time.Time, adopted bo
 	}
 	if err != nil { // a container that cannot be recorded is not left running
 		c.mu.Lock()
-		c.pid, c.rec.State = 0, before
+		c.pid, c.rec.State, c.rec.Held = 0, before, held
 		c.mu.Unlock()
 	}
 	return err

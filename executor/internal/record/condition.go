@@ -40,6 +40,7 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 	hold(condition.TaskUnready, r.Unready)
 	hold(condition.NodeUnready, nodeUnready)
 	hold(condition.Paused, r.State == Paused && !r.Frozen) // a frozen one answers soon
+	hold(condition.Paused|condition.Stopped, r.Held && r.Phase.Stops())
 	switch {
 	case r.State == Restarting:
 		c.Stop, c.Cause, c.Outage = condition.Restarting, r.cause(), r.excusedExit()

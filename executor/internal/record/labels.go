@@ -9,6 +9,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
+	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 	"satld/internal/model/replica"
 	"satld/internal/model/restart"
@@ -65,7 +66,7 @@ func (r *Record) SetServiceLabels(labels map[string]string) error {
 	r.NotReadyNames = labels[healthcheck.LabelNotReady] == "true"
 	r.ReplaceLimited = labels[healthcheck.LabelReplaceParallelism] != ""
 	r.Requires, r.Stack = labels[healthcheck.LabelRequires], labels[swarmspec.LabelStack]
-	r.Key = labels[replica.LabelKey]
+	r.Key, r.OfCompose = labels[replica.LabelKey], facts.OfCompose(labels)
 	r.After = strings.Join(depends.Names(labels), ",")
 	r.Ports = swarmspec.SetProxyProtocol(r.Ports, labels)
 	return nil

@@ -103,6 +103,7 @@ type Record struct {
 	Unready   bool   // an operator has withdrawn the task from traffic
 	InRollout bool   // a rollout created the task and still watches it
 	Discarded bool   // its task is no longer assigned to this node: remove the container when it has ended
+	OfCompose bool   `json:",omitempty"` // see facts.OfCompose
 	Held      bool   `json:",omitempty"` // a client has stopped it, or is doing so, and its task does not end with it
 
 	Canary swarmspec.CanaryTraffic `json:",omitempty"` // until its task is promoted

@@ -79,7 +79,7 @@ const (
 	TaskUnready                  // set by an operator
 	NodeUnready                  // likewise
 	Paused
-	Stopped // a client has stopped its container; always with Paused, which earlier releases know
+	Stopped // a client has stopped its container, or is doing so; always with Paused, which earlier releases know
 )
 
 // Stage is how far the stop of a task has come.

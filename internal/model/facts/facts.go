@@ -5,7 +5,7 @@
 //
 // Label holds the facts that must outlast a change of any setting. Earlier releases know some of them only as marks in
 // those settings, so clients send the marks, and Settle writes both. Stopped and Filled are stored in their released forms
-// alone: earlier clients and managers edit these, so a second copy could only disagree.
+// alone: earlier clients and managers edit these, so a second copy could only disagree. OfCompose is only a mark too.
 //
 // Rules: docs/reference/compose.md and docs/reference/health/preset.md.
 package facts

@@ -11,16 +11,20 @@ import (
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
 
+	"satld/internal/model/facts"
 	"satld/internal/model/replica"
 	"satld/internal/model/traits"
 )
 
-// identifyReplicas gives the services of a Compose project their replica.ID, and keeps their restart policy.
+// identifyReplicas gives the services of a Compose project their mark and their replica.ID, and keeps their restart policy.
 // renew, which may be nil, selects those that get a new ID.
 func (p *Plan) identifyReplicas(ctx context.Context, renew func(service string) bool) error {
 	for _, s := range p.Services {
 		if err := p.daemon.keepRestarts(ctx, s); err != nil {
 			return err
+		}
+		if !traits.RequestLifetime(&s.declared).IsJob() {
+			facts.MarkCompose(s.declared.Labels)
 		}
 		if err := p.daemon.identify(ctx, &s.declared, s.Before); err != nil {
 			return err
