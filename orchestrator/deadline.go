@@ -44,7 +44,8 @@ const (
 	StartLimit = time.Minute
 	// WithdrawnLimit bounds how long a task that once passed its probe may be
 	// withdrawn because it is unhealthy. Most tasks are replaced earlier, but
-	// satl.health.action=unroute turns replacement off.
+	// satl.health.action=unroute turns replacement off. It also bounds the wait
+	// for a new task whose container a client has stopped.
 	WithdrawnLimit = 10 * time.Minute
 )
 
@@ -79,6 +80,8 @@ func (sl *slot) startDeadline(t *api.Task, now time.Time) (at time.Time, limit t
 		return time.Time{}, 0
 	case t.Status.State < api.TaskStateStarting:
 		begin, limit = loop.Later(begin, since(t)), PrepareLimit
+	case condition.Held(t):
+		begin, limit = since(t), WithdrawnLimit
 	case t.Status.State == api.TaskStateStarting:
 		begin, limit = since(t), startLimit(t)
 	case condition.Of(t).Unhealthy(), condition.Of(t).Unconfirmed && sl.sound(t):

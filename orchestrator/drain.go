@@ -56,7 +56,7 @@ func (d drainPlanner) mark() (changes []Change, next time.Time) {
 
 // wantsStandIn reports whether the drain has to move a task.
 func (d drainPlanner) wantsStandIn(sl *slot, t *api.Task) bool {
-	if !d.lingers(t) || d.surplus[sl.key] || d.mustFinish(t) {
+	if !d.lingers(t) || d.surplus[sl.key] || d.mustFinish(t) || d.keepsHeld(t) {
 		return false
 	}
 	if !canMove(d.Service, t, d.Nodes) {

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/condition"
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
@@ -68,12 +69,13 @@ func (s *snapshot) lingers(t *api.Task) bool {
 		return false
 	}
 	nodeIsBusy := s.shutsDown(t) || s.Vacating[t.NodeID]
-	return nodeIsBusy || canMove(s.Service, t, s.Nodes)
+	return nodeIsBusy || s.keepsHeld(t) || canMove(s.Service, t, s.Nodes)
 }
 
 // mayLinger reports whether a task runs on a draining node, and has not reached the deadline.
 func (s *snapshot) mayLinger(t *api.Task) bool {
-	running := t.Status.State == api.TaskStateRunning && t.DesiredState == api.TaskStateRunning
+	started := t.Status.State == api.TaskStateRunning || condition.Held(t)
+	running := started && t.DesiredState == api.TaskStateRunning
 	if !running || !draining(s.Nodes[t.NodeID]) {
 		return false
 	}

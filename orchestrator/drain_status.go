@@ -113,6 +113,8 @@ func drainStep(v View, t *api.Task) (step DrainStep, detail string) {
 	switch {
 	case !managed(v.Service):
 		return DrainFinishing, "a job may run until the deadline"
+	case v.keepsHeld(t):
+		return DrainWaiting, "its container was stopped, perhaps for a backup, so it stays until it is started, or until the deadline"
 	case isGlobal(v.Service):
 		return DrainStaying, "a global service stops last"
 	case len(traits.OfTask(t).Volumes()) > 0:

@@ -159,9 +159,9 @@ func (s *snapshot) awaitsMember(t *api.Task) bool {
 	return s.holdsQuorum(t) && slices.ContainsFunc(s.quorum().missing, s.isPresent)
 }
 
-// isPresent reports whether a member has a task on a node that stays.
+// isPresent reports whether a member has a task on a node that stays, and no client has stopped it.
 func (s *snapshot) isPresent(sl *slot) bool {
-	return slices.ContainsFunc(sl.live(), func(t *api.Task) bool { return occupies(t) && !s.shutsDown(t) })
+	return slices.ContainsFunc(sl.live(), func(t *api.Task) bool { return occupies(t) && !s.shutsDown(t) && !condition.Held(t) })
 }
 
 // updatesAtOnce reports whether a broken member is updated without its turn. No new task may pass until a majority is new.

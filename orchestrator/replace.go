@@ -75,7 +75,7 @@ func (s *snapshot) isLastFallback(t *api.Task) bool {
 	}
 	starts := false
 	for _, o := range s.Tasks {
-		if o == t || !isLive(o) {
+		if o == t || !isLive(o) || condition.Held(o) {
 			continue
 		}
 		if o.Status.State == api.TaskStateRunning && condition.Of(o).Stop == condition.Live {

@@ -141,6 +141,10 @@ func (r rolloutPlanner) giveUp(last *api.Task) Change {
 	if service.PreviousSpec == nil {
 		return storeRollout(service, r.rollout.Enter(rolloutstate.Paused, why+"; there is no previous spec to roll back to"))
 	}
+	if condition.Held(last) {
+		// Nothing speaks against the new version, and the old one would write to what a backup tool may be copying.
+		return storeRollout(service, r.rollout.Enter(rolloutstate.Paused, why))
+	}
 	if r.firstCrashWithData(last) {
 		// Its restart policy allows no second attempt.
 		return storeRollout(service, r.rollout.Enter(rolloutstate.Paused, why+"; one crash rolls back no service with data"))

@@ -17,6 +17,7 @@ import (
 
 	"satld/cluster"
 	"satld/cluster/nodeapi"
+	"satld/internal/model/condition"
 	"satld/internal/model/volumeapi"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -128,6 +129,9 @@ func (o *Operator) together(ctx context.Context, c *copier, name string) (names 
 		for _, t := range findReplicas(o.Cluster.Store(), users) {
 			if slices.ContainsFunc(tasks, func(known *api.Task) bool { return known.ID == t.ID }) {
 				continue
+			}
+			if condition.Held(t) { // the move would delete what a backup tool may be copying
+				return nil, nil, errdefs.ErrConflict.WithMessage(fmt.Sprintf("the container of task %s was stopped, perhaps for a backup: start it first", orchestrator.Name(t)))
 			}
 			if dir := t.Annotations.Labels[swarmspec.LabelDirectory]; dir != "" {
 				return nil, nil, errdefs.ErrConflict.WithMessage(fmt.Sprintf("task %s also has data in directory %s, which does not move with the volume: "+

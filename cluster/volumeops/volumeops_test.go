@@ -17,6 +17,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/reason"
 	"satld/internal/model/volumeapi"
 )
 
@@ -55,6 +56,23 @@ func TestMove(t *testing.T) {
 		}
 		if on := s.check(t); on != "n2" {
 			t.Errorf("the volume is on %s", on)
+		}
+	})
+}
+
+// A backup tool may be copying the volume of a stopped container.
+func TestMoveRefusesHeldTask(t *testing.T) {
+	simulate(t, func(t *testing.T, s *sim, o *Operator) {
+		s.update(func(tx store.Tx) error {
+			tasks, err := store.FindTasks(tx, store.All)
+			if err != nil {
+				return err
+			}
+			tasks[0].Status.Err = reason.ContainerStopped.String()
+			return store.UpdateTask(tx, tasks[0])
+		})
+		if err := moveToN2(t.Context(), o, func(volumeapi.VolumeProgress) {}); !errdefs.IsConflict(err) || s.check(t) != "n1" {
+			t.Errorf("the move returns %v", err)
 		}
 	})
 }

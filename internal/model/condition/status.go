@@ -50,3 +50,8 @@ func Same(a, b api.TaskStatus) bool {
 func Serving(t *api.Task) bool {
 	return t.Status.State == api.TaskStateRunning && Of(t).Traffic() == Serves
 }
+
+// Held reports whether a client has stopped the container of a task, which waits for its start.
+func Held(t *api.Task) bool {
+	return t.Status.State <= api.TaskStateRunning && Of(t).Holds&Stopped != 0
+}
