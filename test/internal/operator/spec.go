@@ -13,6 +13,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/internal/host/platform"
+	"satld/internal/model/facts"
 	"satld/test/internal/schedule"
 )
 
@@ -129,6 +130,9 @@ func serviceLabels(s schedule.Service) map[string]string {
 	set(schedule.KeepConnections, "satl.traffic.keep-connections", "true")
 	set(schedule.Rebalance, "satl.rebalance", "true")
 	set(schedule.MaxDelay, "satl.restart.max-delay", fmt.Sprint(s[schedule.MaxDelay], "s"))
+	if s.Has(schedule.Compose) {
+		facts.MarkCompose(labels)
+	}
 	return labels
 }
 

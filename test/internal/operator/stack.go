@@ -10,6 +10,7 @@ import (
 
 	"satld/api/satl"
 	"satld/internal/model/depends"
+	"satld/internal/model/facts"
 	"satld/test/internal/schedule"
 )
 
@@ -25,6 +26,9 @@ func (o *Operator) deployStack(ctx context.Context, name string, s schedule.Serv
 		in.Services = append(in.Services, satl.DeployedService{Spec: o.migrationSpec(name, s)})
 		if led {
 			spec.Labels[depends.LabelCompose] = depends.Format([]depends.Dependency{{Name: MigrationName(name), Condition: depends.Completed}})
+			if s.Has(schedule.Compose) {
+				facts.MarkCompose(spec.Labels)
+			}
 		} else {
 			spec.Labels[labelAfter] = strings.TrimPrefix(spec.Labels[labelAfter]+","+MigrationName(name), ",")
 		}

@@ -15,6 +15,23 @@ func (g *generator) addStops() {
 	}
 }
 
+// addBackups makes all services those of a Compose project, and stops their containers now and then.
+func (g *generator) addBackups() {
+	g.createAllWith(Setting{Compose, 1})
+	steps := g.Steps
+	g.Steps = nil
+	var names []string
+	for _, step := range steps {
+		g.add(step)
+		if step.Op == Create {
+			names = append(names, step.Service)
+		}
+		if step.Op == Wait && names != nil && g.oneIn(4) {
+			g.add(Step{Op: BackUp, Service: pick(g, names...), Task: g.IntN(3), For: g.seconds(1, 13, 40, 70)})
+		}
+	}
+}
+
 // addSharers creates two more services, with a SharedVolume, at about the same time.
 func (g *generator) addSharers() {
 	create := func(name string) Step {

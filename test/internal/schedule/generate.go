@@ -129,6 +129,9 @@ func Generate(seed uint64) Schedule {
 	if seed%31 >= 23 {
 		g.leadDeploys()
 	}
+	if seed%23 >= 20 {
+		g.addBackups()
+	}
 	return g.Schedule
 }
 

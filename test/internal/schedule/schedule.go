@@ -152,6 +152,10 @@ const (
 	// is a Wait whose requests are also counted by themselves. Only the simulation plays these two.
 	FailSlowly
 	Measure
+
+	// BackUp stops the container of a task through its node's API, and starts it after For. Without Task, it does so for all. It
+	// needs a service with Compose, or the replica with an Unnamed volume. Only the simulation plays it.
+	BackUp
 )
 
 var opNames = []string{
@@ -163,7 +167,7 @@ var opNames = []string{
 	Crash: "crash", Fail: "fail", Hang: "hang", Busy: "busy", SlowPulls: "slow-pulls",
 	Unplug: "unplug", Cut: "cut", CutData: "cut-data", Freeze: "freeze", Stop: "stop", Kill: "kill", PowerOff: "power-off", Reboot: "reboot", Leave: "leave", Lose: "lose",
 	Flush: "flush", FullDisk: "full-disk", Readdress: "readdress", Try: "try", Run: "run", DeployJob: "deploy-job", RollBackJob: "roll-back-job", Spike: "spike",
-	ComposeStop: "compose-stop", ComposeStart: "compose-start", Rename: "rename", FailSlowly: "fail-slowly", Measure: "measure",
+	ComposeStop: "compose-stop", ComposeStart: "compose-start", Rename: "rename", FailSlowly: "fail-slowly", Measure: "measure", BackUp: "back-up",
 }
 
 func (o Op) String() string { return opNames[o] }

@@ -9,7 +9,7 @@ import (
 )
 
 func TestGeneratedSchedulesSurviveTheirText(t *testing.T) {
-	unusedOps, unusedFields := map[Op]bool{Try: true, Run: true, FullDisk: true, Readdress: true, ComposeStop: true, ComposeStart: true, Rename: true, FailSlowly: true}, map[Field]bool{}
+	unusedOps, unusedFields := map[Op]bool{Try: true, Run: true, FullDisk: true, Readdress: true, ComposeStop: true, ComposeStart: true, Rename: true, FailSlowly: true, BackUp: true}, map[Field]bool{}
 	for op := Create; op <= Lose; op++ {
 		unusedOps[op] = true
 	}

@@ -57,6 +57,7 @@ const (
 	AppHealth    // it is an application of its own, whose health its traffic follows
 	Stacked      // it forms a stack with its migration, which is deployed and rolled back as a whole
 	Preset       // it has the preset production
+	Compose      // it has the mark of satl compose
 
 	// These are for the job.
 	Every    // minutes between its runs
@@ -148,7 +149,7 @@ var fieldNames = []string{
 	Parallelism: "parallelism", OnFailure: "on-failure", Canaries: "canaries", Standby: "standby", PromoteAfter: "promote-after",
 	RequiresDB: "requires-db", AfterDB: "after-db", ReplaceParallelism: "replace-parallelism", DrainTime: "drain-time",
 	FailOpen: "fail-open", Eject: "eject", KeepConnections: "keep-connections", Rebalance: "rebalance", Note: "note", Stacked: "stacked",
-	Unnamed: "unnamed", Preset: "preset", AppHealth: "app-health", LongRequests: "long-requests", Every: "every", Timeout: "timeout", AfterWeb: "after-web",
+	Unnamed: "unnamed", Preset: "preset", Compose: "compose", AppHealth: "app-health", LongRequests: "long-requests", Every: "every", Timeout: "timeout", AfterWeb: "after-web",
 }
 
 var valueNames = [fields][]string{

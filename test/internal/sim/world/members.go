@@ -52,7 +52,7 @@ func (p *process) seemsToServe() bool {
 func (s *service) overrulesQuorum(p *process) bool {
 	node := p.m.spec
 	switch {
-	case s.removing, p.surplus, p.m.outside, !p.m.leaving.IsZero():
+	case s.removing, p.backup != nil, p.surplus, p.m.outside, !p.m.leaving.IsZero():
 		return true
 	case p.slot == 1 && within(patience, s.moved):
 		return true

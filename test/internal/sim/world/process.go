@@ -27,6 +27,7 @@ type process struct {
 	addrs    []netip.Addr
 	data     string // the source of its mount at operator.DataPath
 	hostname string
+	backup   *backup   // nil unless a client has stopped it
 	planned  time.Time // when its task was created
 	adopted  bool      // its task has got the replica's ID after the host name
 

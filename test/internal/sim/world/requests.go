@@ -127,6 +127,9 @@ func (p *process) checkDrained() {
 	if slices.ContainsFunc(s.specs, func(c schedule.Service) bool { return c.Has(schedule.DrainTime) }) {
 		return // the drain has a fixed time
 	}
+	if p.backup != nil {
+		return // so has that of a client's stop
+	}
 	withdrawn := p.withdrawn
 	if p.routed {
 		withdrawn = time.Now()

@@ -77,6 +77,7 @@ func (s *service) checkStart(p *process) {
 	p.checkAddresses()
 	s.w.readSpecs()
 	p.checkReplica()
+	p.checkBackups()
 	crashes := 0
 	for _, o := range s.processes {
 		if o == p || o.demands != p.demands || o.slot != p.slot || p.slot == 0 && o.m != p.m {

@@ -51,6 +51,8 @@ func (w *world) play(step schedule.Step) {
 		w.locked(func() { w.runOnce(m, step) })
 	case step.Op == schedule.Spike:
 		w.locked(func() { w.spike(step) })
+	case step.Op == schedule.BackUp:
+		w.locked(func() { w.backUp(step) })
 	case step.Op.Command():
 		w.command(step)
 	case step.Op.OnTasks():

@@ -112,6 +112,9 @@ func (w *world) check() {
 	w.checkOneOffs()
 	for _, s := range w.services {
 		s.replica.observe()
+		for _, p := range s.processes {
+			p.observeBackup()
+		}
 		s.release()
 		s.observeClients()
 		for _, m := range w.machines {
