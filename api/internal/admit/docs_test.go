@@ -41,7 +41,7 @@ func TestDocsListTheLabels(t *testing.T) {
 		"services": {
 			{preset.Label, preset.Production, "gives the [recommended settings](health/preset.md), or with `none` does not; unset: the same label of the cluster"},
 			{facts.LabelFilled, "eject,dns-vip", "satld sets it, to list what the preset has filled in; `satl compose` sets it to `compose-times` for a healthcheck"},
-			{facts.Label, "migration", "satld sets it, to keep what a Compose file has meant through later updates"},
+			{facts.Label, "migration", "`satl compose` and satld set it, to keep what a file has meant through later updates"},
 			{healthcheck.LabelDrain, "5s", "a fixed time from withdrawal to the [stop](health/stopping.md), at most " + maxDrain.String() + "; unset: until clients have left"},
 			{healthcheck.LabelFailOpen, "true", "while no task is healthy, all that run [get traffic](health/traffic.md)"},
 			{healthcheck.LabelAppHealth, "true", "published ports [avoid the nodes](health/applications.md#keep-traffic-from-an-unhealthy-node) on which the service's application is unhealthy"},

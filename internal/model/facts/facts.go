@@ -5,7 +5,7 @@
 //
 // Label holds the facts that must outlast a change of any setting. Earlier releases know some of them only as marks in
 // those settings, so clients send the marks, and Settle writes both. Stopped and Filled are stored in their released forms
-// alone: earlier clients and managers edit these, so a second copy could only disagree. OfCompose is only a mark too.
+// alone: earlier clients and managers edit these, so a second copy could only disagree.
 //
 // Rules: docs/reference/compose.md and docs/reference/health/preset.md.
 package facts
@@ -22,6 +22,7 @@ const Label = "satl.facts"
 
 // The items of Label.
 const (
+	itemCompose     = "compose"
 	itemMigration   = "migration"
 	itemMayComplete = "may-complete"
 	itemDockerTimes = "docker-times"
@@ -30,6 +31,8 @@ const (
 
 // Record has the facts about a service.
 type Record struct {
+	// Compose means that `satl compose` has deployed it, and that it is no job. Clients up to 0.6.0 do not say so.
+	Compose bool
 	// Migration means that other services of its Compose project wait for its completion. The labels of these cannot
 	// tell that, because a deploy writes them after the migration has completed.
 	Migration bool
@@ -50,12 +53,23 @@ type Record struct {
 // OfRequest returns the record of a spec of Docker's API.
 func OfRequest(spec *swarm.ServiceSpec) Record {
 	return Record{
+		Compose:     OfCompose(spec.Labels),
 		Migration:   IsMigration(spec.Labels),
 		MayComplete: requestedPolicy(spec.TaskTemplate.RestartPolicy).mayComplete(spec.Labels),
 		DockerTimes: DockerTimes(spec.Labels),
 		Stopped:     requestStopped(spec),
 		Filled:      Filled(spec.Labels),
 		Unset:       listedSettings(spec.Labels[Label], prefixUnset),
+	}
+}
+
+// OfCompose returns Record.Compose from the labels of a service, or a task's copy of them.
+func OfCompose(labels map[string]string) bool { return lists(labels[Label], itemCompose) }
+
+// MarkCompose adds Record.Compose to labels, which must not be nil.
+func MarkCompose(labels map[string]string) {
+	if !OfCompose(labels) {
+		labels[Label] = strings.TrimSuffix(itemCompose+","+labels[Label], ",")
 	}
 }
 
@@ -93,6 +107,9 @@ func Choose(spec *swarm.ServiceSpec, settings Settings) {
 // putLabels writes Label and LabelFilled.
 func (r Record) putLabels(spec *swarm.ServiceSpec) {
 	var items []string
+	if r.Compose {
+		items = append(items, itemCompose)
+	}
 	if r.Migration {
 		items = append(items, itemMigration)
 	}

@@ -16,6 +16,7 @@ func TestNotesOfComposeMakeNoRevision(t *testing.T) {
 	after := before.Copy()
 	after.Annotations.Labels[facts.LabelFilled] = "compose-times"
 	after.Annotations.Labels[depends.LabelCompose] = ".:service_completed_successfully:false,db:service_started:false"
+	facts.MarkCompose(after.Annotations.Labels)
 	if changes := Changes(before, after); !Same(before, after) || len(changes) > 0 {
 		t.Errorf("a new revision, with the changes %q", changes)
 	}

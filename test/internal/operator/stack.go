@@ -10,7 +10,6 @@ import (
 
 	"satld/api/satl"
 	"satld/internal/model/depends"
-	"satld/internal/model/facts"
 	"satld/test/internal/schedule"
 )
 
@@ -26,9 +25,6 @@ func (o *Operator) deployStack(ctx context.Context, name string, s schedule.Serv
 		in.Services = append(in.Services, satl.DeployedService{Spec: o.migrationSpec(name, s)})
 		if led {
 			spec.Labels[depends.LabelCompose] = depends.Format([]depends.Dependency{{Name: MigrationName(name), Condition: depends.Completed}})
-			if s.Has(schedule.Compose) {
-				facts.MarkCompose(spec.Labels)
-			}
 		} else {
 			spec.Labels[labelAfter] = strings.TrimPrefix(spec.Labels[labelAfter]+","+MigrationName(name), ",")
 		}
