@@ -155,7 +155,7 @@ func TestAutolock(t *testing.T) {
 	if err := n.Unlock(t.Context(), second); err != nil {
 		t.Fatal(err)
 	}
-	awaitReady(t, n)
+	leader(t, n) // the store says "ready" from before the restart
 	resp, err := n.Control().ListSecrets(t.Context(), &api.ListSecretsRequest{})
 	if err != nil || len(resp.Secrets) != 1 || n.NodeID() != id {
 		t.Errorf("secrets %v, %v; node %s", resp, err, n.NodeID())
