@@ -197,6 +197,9 @@ func (s *snapshot) mayGoLast(t *api.Task) bool {
 	if s.outdated[t.ID] && s.replacesAllAtOnce(t) {
 		return true
 	}
+	if s.outdated[t.ID] && s.hasCompleted(s.slotOf(t)) {
+		return true // the service is no longer meant to serve
+	}
 	if drained {
 		if s.replicas() == 1 && !s.mayOverlap(t, forDrain) {
 			return true // its stand-in can only start after it

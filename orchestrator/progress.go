@@ -120,6 +120,14 @@ func (s *snapshot) concluded(sl *slot) bool {
 	return slices.ContainsFunc(sl.tasks, func(t *api.Task) bool { return s.isFinal(t) && s.belongsToRollout(t) })
 }
 
+// hasCompleted reports whether the new task of a slot was meant to run once, and has done so. Old tasks stay until a promotion.
+func (s *snapshot) hasCompleted(sl *slot) bool {
+	return !s.canaries.holds && slices.ContainsFunc(sl.tasks, func(t *api.Task) bool {
+		ranOnce := t.Status.State == api.TaskStateCompleted && s.isFinal(t) && s.stateOf(t).Rollout.Proven()
+		return ranOnce && s.belongsToRollout(t) && !s.isOutdated(t)
+	})
+}
+
 // belongsToRollout reports whether a task's outcome is that of the present rollout.
 func (s *snapshot) belongsToRollout(t *api.Task) bool {
 	own := &s.stateOf(t).Rollout

@@ -20,6 +20,10 @@ func (r rolloutPlanner) advance() (changes []Change, next time.Time) {
 		for _, t := range p.duplicates { // not created by this orchestrator
 			changes = append(changes, Change{Reason: "slot has two tasks", Update: []*api.Task{stop(t, r.now)}, Unchanged: []*api.Task{p.new}})
 		}
+		if p.new == nil && len(p.old) > 0 && r.hasCompleted(p.slot) {
+			changes = append(changes, r.stopAfterCompletion(p))
+			continue
+		}
 		superseded := r.superseded(p, r.dependableOld(p))
 		if len(superseded) > 0 || p.new == nil {
 			changes = append(changes, superseded...)
@@ -53,6 +57,15 @@ func (r rolloutPlanner) advance() (changes []Change, next time.Time) {
 		changes = append(changes, change)
 	}
 	return changes, next
+}
+
+// stopAfterCompletion stops the old tasks of a slot whose new task has completed beside them.
+func (r rolloutPlanner) stopAfterCompletion(p *progress) Change {
+	change := Change{Reason: "new task has completed"}
+	for _, old := range p.old {
+		change.Update = append(change.Update, stop(old, r.now))
+	}
+	return change
 }
 
 // roomToDisrupt returns in how many more slots a serving task may be stopped before its replacement is proven. The

@@ -3,6 +3,7 @@
 package orchestrator
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -114,6 +115,34 @@ func TestLateReportMakesNoServer(t *testing.T) {
 			t.Errorf("it keeps running:\n%s", s.dump())
 		}
 	})
+}
+
+func TestCompletedUpdateEndsTheOldVersion(t *testing.T) {
+	for name, c := range map[string]struct {
+		old     script
+		restart func(*api.ServiceSpec)
+	}{
+		"it keeps crashing": {script{lives: time.Second, err: "task: non-zero exit (1)"}, withoutRestartKey},
+		"it serves":         {script{}, func(spec *api.ServiceSpec) { spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnNone} }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 1, func(s *sim) {
+				s.setScript(func(x *api.Task) script {
+					return map[string]script{"v1": c.old, "v2": {lives: time.Second, complete: true}}[imageOf(x)]
+				})
+				spec := simSpec(1, c.restart)
+				spec.Update.Order = api.UpdateConfig_START_FIRST
+				s.create(spec)
+				time.Sleep(20 * time.Second)
+				s.image("v2")
+				time.Sleep(10 * time.Minute)
+				runs := slices.DeleteFunc(s.tasks(), func(x *api.Task) bool { return imageOf(x) != "v2" })
+				if firstOf(s.tasks(), isLive) != nil || len(runs) != 1 {
+					t.Errorf("a task is left, or the new version has not run once:\n%s", s.dump())
+				}
+			})
+		})
+	}
 }
 
 func TestEarlierClientKeepsServerWithoutRestart(t *testing.T) {
