@@ -26,7 +26,7 @@ func lasted(t *api.Task) bool {
 	return c.Lasted || t.Status.State == api.TaskStateCompleted && c.Ran >= facts.BriefRun
 }
 
-// noteLasting records that a service is a server when a task has lasted: on the tasks with its command, and in its revisions.
+// noteLasting records that a service is a server when a task has lasted: on its tasks, and in its revision.
 func (s *snapshot) noteLasting() []Change {
 	if !facts.MayComplete(&s.Service.Spec) {
 		return nil
@@ -36,10 +36,9 @@ func (s *snapshot) noteLasting() []Change {
 	if witness == nil {
 		return nil
 	}
-	change := Change{Reason: "service is a server", revisions: revision.Read(s.tx, s.Service).WithLasted(&witness.Spec)}
+	change := Change{Reason: "service is a server", revisions: revision.Read(s.tx, s.Service).WithLasted()}
 	for _, t := range s.Tasks {
-		hasItsCommand := isLive(t) && unmarked(t) && revision.SameCommand(&t.Spec, &witness.Spec)
-		if t == witness || hasItsCommand {
+		if t == witness || isLive(t) && unmarked(t) {
 			change.Update = append(change.Update, taskstate.With(t, func(state *taskstate.State) { state.Restart.Lasted = true }))
 		}
 	}
@@ -48,7 +47,7 @@ func (s *snapshot) noteLasting() []Change {
 
 // inheritLasting tells a new task if its service has turned out to be a server.
 func (s *snapshot) inheritLasting(t *api.Task) {
-	if facts.TaskMayComplete(t) && revision.Read(s.tx, s.Service).Lasted(&t.Spec) {
+	if facts.TaskMayComplete(t) && revision.Read(s.tx, s.Service).Current().Lasted {
 		taskstate.Update(t, func(state *taskstate.State) { state.Restart.Lasted = true })
 	}
 }

@@ -76,7 +76,10 @@ func TestServiceThatHasLastedStaysAServer(t *testing.T) {
 		"new image":      {func(s *sim, _ *api.Task) { s.image("v2") }, false},
 		"stop and start": {func(s *sim, _ *api.Task) { s.scaleTo(0); time.Sleep(time.Minute); s.newLeader(); s.scaleTo(1) }, false},
 		"new command": {func(s *sim, _ *api.Task) {
-			s.change(func(spec *api.ServiceSpec) { spec.Task.GetContainer().Args = []string{"import"} })
+			s.change(func(spec *api.ServiceSpec) { spec.Task.GetContainer().Args = []string{"--verbose"} })
+		}, false},
+		"restart: no": {func(s *sim, _ *api.Task) {
+			s.change(func(spec *api.ServiceSpec) { spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnNone} })
 		}, true},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
+	"satld/internal/model/facts"
 	"satld/internal/model/traits"
 )
 
@@ -17,7 +18,14 @@ func (in Input) adviseForStack(p *satl.Problem) {
 	ended := func(t *api.Task) bool {
 		return t.ID == p.TaskID && t.Status.State == api.TaskStateCompleted && failed(t)
 	}
-	if p != nil && p.Kind == satl.Exits && slices.ContainsFunc(in.Tasks, ended) {
+	if p == nil || p.Kind != satl.Exits {
+		return
+	}
+	switch i := slices.IndexFunc(in.Tasks, ended); {
+	case i < 0:
+	case facts.Lasted(in.Tasks[i]):
+		p.Advice = `It has run for over a minute before, so it is restarted: check what it depends on. If it is meant to end, give it restart: "no" in its file.`
+	default:
 		p.Advice = `If it is meant to end, like a migration, give it restart: "no" in its file; for docker stack deploy, ` +
 			"deploy.restart_policy.condition: none. Otherwise keep the application in the foreground."
 	}

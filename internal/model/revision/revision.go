@@ -43,7 +43,7 @@ type Revision struct {
 	Outcome Outcome
 	Reason  string `json:",omitempty"` // why it failed
 	Returns uint64 `json:",omitempty"` // the revision that this one is a rollback to
-	Lasted  bool   `json:",omitempty"` // see History.Lasted
+	Lasted  bool   `json:",omitempty"` // a task of the service has run for longer than facts.BriefRun; unlike its tasks, this outlasts a stop
 
 	// From is the first version of the service's spec that belongs to it, and Version the last.
 	From    uint64
@@ -90,6 +90,13 @@ func (h History) Follow(s *api.Service, now time.Time) History {
 	return h.with(&s.Spec, s.SpecVersion, s.Meta.Version.Index, now, rollsBack(s))
 }
 
+// WithLasted returns the history in which the current revision has Lasted, which later ones inherit.
+func (h History) WithLasted() History {
+	h = slices.Clone(h)
+	h.Current().Lasted, h.Current().saved = true, false
+	return h
+}
+
 // with gives the current revision a spec, or appends one if the spec differs too much.
 func (h History) with(spec *api.ServiceSpec, version *api.Version, from uint64, at time.Time, back bool) History {
 	next := Revision{Number: 1, Created: at, Outcome: RollingOut, From: from, Version: version, Spec: spec}
@@ -104,7 +111,7 @@ func (h History) with(spec *api.ServiceSpec, version *api.Version, from uint64, 
 	if current.Outcome != Completed && current.Outcome != Failed {
 		current.Outcome = Superseded
 	}
-	next.Lasted = h.Lasted(&spec.Task)
+	next.Lasted = current.Lasted
 	current.saved, next.Number, next.Changes = false, current.Number+1, Changes(current.Spec, spec)
 	if target := h.last(func(r Revision) bool { return back && Same(r.Spec, spec) }); target != nil {
 		if next.Returns = target.Returns; next.Returns == 0 {

@@ -44,7 +44,7 @@ type Restart struct {
 	DueAt time.Time
 	// FailingSince is when the series of failures began that the slot has not recovered from.
 	FailingSince time.Time
-	// Lasted is set if a task with its command has run for longer than facts.BriefRun in a service that may complete.
+	// Lasted is set if its service may complete, but one of its tasks has run for longer than facts.BriefRun.
 	Lasted bool
 	// End is why the restart policy gives the task no successor.
 	End End

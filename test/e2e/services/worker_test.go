@@ -36,7 +36,7 @@ func TestWorkerThatHasLastedIsRestarted(t *testing.T) {
 	d.ExpectSatl(0, "", "compose -f "+file+" stop")
 	harness.Touch(t, control, "no-broker")
 	d.ExpectSatl(1, "it does not keep running", fmt.Sprint("compose -f ", file, " up --wait-timeout ", int(testutil.Scaled(3*time.Minute).Seconds())))
-	if out, code := d.Satl("status", "shop_worker"); code == 0 || !strings.Contains(out, `restart: "no"`) {
+	if out, code := d.Satl("status", "shop_worker"); code == 0 || !strings.Contains(out, "check what it depends on") {
 		t.Errorf("the status exits with %d:\n%s", code, out)
 	}
 }
