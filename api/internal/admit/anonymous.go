@@ -52,7 +52,11 @@ func (k *Checker) UnnamedWarnings(next *api.ServiceSpec, current *api.Service) (
 		warnings = append(warnings, escape.Line(fmt.Sprintf("WARNING: service %s leaves its data in %s behind: a rollback returns to it, "+
 			"and `satl volume clone %s NAME` copies it to a named volume", name, data, data.Mount.Source)))
 	}
-	if next == nil || traits.OfService(next).Order != traits.ChosenStartFirst {
+	if next == nil {
+		return warnings
+	}
+	warnings = append(warnings, renewalWarnings(&current.Spec, next, seen)...)
+	if traits.OfService(next).Order != traits.ChosenStartFirst {
 		return warnings
 	}
 	if data, keeps := k.keptUnnamed(next, current); keeps {
@@ -60,6 +64,23 @@ func (k *Checker) UnnamedWarnings(next *api.ServiceSpec, current *api.Service) (
 			name, data, giveUpUnnamed)))
 	}
 	return warnings
+}
+
+// renewalWarnings names what a renewal leaves behind, because no rollback returns to that.
+func renewalWarnings(current, next *api.ServiceSpec, seen traits.Seen) (warnings []string) {
+	name, id := current.Annotations.Name, replica.In(current.Annotations.Labels)
+	if id == "" || revision.ReplicaAfter(current, next) == id {
+		return nil
+	}
+	for _, target := range slices.Sorted(maps.Keys(seen.Unnamed)) {
+		warnings = append(warnings, fmt.Sprintf("WARNING: service %s gets an empty volume at %s: `satl volume clone %s NAME` copies its former data to a named volume",
+			name, target, seen.Unnamed[target]))
+	}
+	if data, writes := traits.OfService(next).Written(); writes && next.Task.GetContainer().Hostname == "" {
+		warnings = append(warnings, fmt.Sprintf("WARNING: service %s gets a new hostname: if the data in %s is stored under the hostname, as RabbitMQ's is, "+
+			"add `hostname: %s` to the service", name, data, id))
+	}
+	return escape.Lines(warnings)
 }
 
 const giveUpUnnamed = "if you do not need these files, mount a tmpfs there, or run `satl compose up --renew-anon-volumes`"
