@@ -196,6 +196,11 @@ func (r *deployRunner) write(ctx context.Context, d *deploys.Deploy, items []*de
 	for _, spec := range w.specs {
 		w.names = append(w.names, spec.Annotations.Name)
 	}
+	for _, it := range items {
+		if it.Renamed {
+			w.renamed = append(w.renamed, it.Name)
+		}
+	}
 	if err := w.writeAll(ctx); err != nil {
 		return refusal{err, d.ID, items}
 	}

@@ -3,6 +3,8 @@
 package guard
 
 import (
+	"slices"
+
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
@@ -13,9 +15,10 @@ import (
 	"satld/internal/store/storepeek"
 )
 
-// restorationOf returns what a deploy that creates a service takes from imported or cloned volumes.
-func restorationOf(tx store.ReadTx, spec *api.ServiceSpec, rollsBack bool) (volumestate.Restoration, error) {
-	if rollsBack || stacks.StartsAfresh(spec) {
+// restorationOf returns what a deploy that creates a service takes from imported or cloned volumes. continues says
+// that it has its replica already, as in a rollback or a rename. A copy may have an outdated mark for its name.
+func restorationOf(tx store.ReadTx, spec *api.ServiceSpec, continues bool) (volumestate.Restoration, error) {
+	if continues || stacks.StartsAfresh(spec) {
 		return volumestate.Restoration{}, nil
 	}
 	return volumestate.FindRestoration(tx, spec)
@@ -27,7 +30,7 @@ func (w *stackWriter) identify(spec *api.ServiceSpec) error {
 	if id := replica.In(spec.Annotations.Labels); w.RollsBack() && id != "" && volumestate.HasReplica(w.tx, id) {
 		spec.Annotations.Labels = replica.NewID().Put(spec.Annotations.Labels)
 	}
-	restoration, err := restorationOf(w.tx, spec, w.RollsBack())
+	restoration, err := restorationOf(w.tx, spec, w.RollsBack() || slices.Contains(w.renamed, spec.Annotations.Name))
 	if err != nil {
 		return err
 	}
@@ -40,7 +43,7 @@ func noteRestorations(tx store.ReadTx, d *deploys.Deploy) error {
 		if it.Remove || storepeek.ServiceNamed(tx, it.Name) != nil {
 			continue
 		}
-		restoration, err := restorationOf(tx, it.Spec.ServiceSpec, d.Kind == deploys.Rollback)
+		restoration, err := restorationOf(tx, it.Spec.ServiceSpec, d.Kind == deploys.Rollback || it.Renamed)
 		if err != nil {
 			return err
 		}

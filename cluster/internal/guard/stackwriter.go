@@ -28,6 +28,7 @@ type stackWriter struct {
 	now     time.Time
 	specs   []*api.ServiceSpec
 	names   []string // of specs
+	renamed []string // those of names with deploys.Item.Renamed
 	removed []string // IDs
 }
 

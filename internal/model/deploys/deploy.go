@@ -59,6 +59,7 @@ type Item struct {
 	Last    bool `json:",omitempty"` // a rollback removes it when the others are back
 	Changes bool `json:",omitempty"` // it gets a new revision
 	OneOff  bool `json:",omitempty"` // another service waits for its end
+	Renamed bool `json:",omitempty"` // it continues the replica of a service that the deploy removes
 	Waits   []Wait
 	Spares  []Run `json:",omitempty"` // its write would take their dependency away, so it waits for their end
 

@@ -57,7 +57,7 @@ func (s *Stack) passReplicas(d *deploys.Deploy) {
 		}
 		if i := slices.IndexFunc(removed, func(old *api.ServiceSpec) bool { return Renames(spec, old) }); i >= 0 {
 			spec.Annotations.Labels = idOf(removed[i]).Put(spec.Annotations.Labels)
-			removed = slices.Delete(removed, i, i+1)
+			it.Renamed, removed = true, slices.Delete(removed, i, i+1)
 		}
 	}
 }

@@ -98,6 +98,28 @@ func TestRestoreBringsReplicasBack(t *testing.T) {
 	}
 }
 
+// The backup of a volume also has the mark of a name that its service had before a renewal.
+func TestRenameAfterARestoreKeepsTheHostname(t *testing.T) {
+	s := startBrokers(t)
+	rename := func(name string) {
+		s.write(strings.Replace(brokers, "queue:", name+":", 1))
+		s.run("up --remove-orphans", "")
+	}
+	rename("rabbit")
+	rename("queue")
+	s.run("up --renew-anon-volumes", "")
+	s.fillBrokers("newer")
+	backup := s.exportAll()
+	s.run("down -v", "")
+	for name, file := range backup {
+		s.ExpectSatl(0, "", "volume rm -f "+name)
+		s.ExpectSatl(0, "", "volume import --label com.docker.stack.namespace=shop "+name+" "+file)
+	}
+	s.run("up", "")
+	rename("rabbit")
+	s.expect("rabbit", readRows, "newer")
+}
+
 // The tasks of release 0.6.0 have left no marks, and an upgrade does not restart them.
 func TestAdoptedTaskMarksItsVolume(t *testing.T) {
 	s := startBrokers(t)
