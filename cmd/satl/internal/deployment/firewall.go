@@ -34,7 +34,8 @@ func (w *deployWatch) firewalled(ctx context.Context) map[string]*satl.Problem {
 		return nil
 	}
 	status, err := apiclient.FetchStatus(ctx, w.Docker, apiclient.StatusTimeout, ids)
-	if err != nil && !errdefs.IsNotImplemented(err) {
+	undone := errdefs.IsNotFound(err) // a rollback has removed one of them
+	if err != nil && !undone && !errdefs.IsNotImplemented(err) {
 		output.PrintLine(w.Docker.Err(), "WARNING: cannot check whether a firewall drops the traffic of the services: %s", err.Error())
 	}
 	problems := map[string]*satl.Problem{}
