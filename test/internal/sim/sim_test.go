@@ -81,10 +81,10 @@ func testFailure(t *testing.T, p Player) {
 	}
 }
 
-// A start-first that the operator has chosen drops the replica's ID.
+// The operator gives an ID only to a new service, so this one has none.
 func testLostName(t *testing.T, p Player) {
 	s, err := schedule.Parse("cluster managers=1 workers=0 seed=0\n" +
-		"create cache unnamed=written-at-start stop-first=1\nwait 10s\nupdate cache version=2 stop-first=0\n")
+		"create cache stop-first=1\nwait 10s\nupdate cache version=2 unnamed=written-at-start stop-first=1\n")
 	if err != nil {
 		t.Fatal(err)
 	}
