@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/jobrun"
+	"satld/internal/model/restart"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
 )
@@ -124,8 +125,16 @@ func (s *snapshot) concluded(sl *slot) bool {
 func (s *snapshot) hasCompleted(sl *slot) bool {
 	return !s.canaries.holds && slices.ContainsFunc(sl.tasks, func(t *api.Task) bool {
 		ranOnce := t.Status.State == api.TaskStateCompleted && s.isFinal(t) && s.stateOf(t).Rollout.Proven()
-		return ranOnce && s.belongsToRollout(t) && !s.isOutdated(t)
+		return ranOnce && s.belongsToRollout(t) && !s.isOutdated(t) && !s.mayBeBrokenServer(sl, t)
 	})
+}
+
+// mayBeBrokenServer reports whether a completed task may be a server that failed to stay in the foreground: the user has
+// asked for restarts, and its predecessor runs. Stopping that would be an outage. See endsServer for the other policies.
+func (s *snapshot) mayBeBrokenServer(sl *slot, t *api.Task) bool {
+	p := restart.PolicyOf(t)
+	runs := func(old *api.Task) bool { return old.Status.State == api.TaskStateRunning }
+	return p.Condition == api.RestartOnFailure && !p.MayComplete && slices.ContainsFunc(sl.live(), runs)
 }
 
 // belongsToRollout reports whether a task's outcome is that of the present rollout.

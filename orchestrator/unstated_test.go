@@ -148,6 +148,21 @@ func TestCompletedUpdateEndsTheOldVersion(t *testing.T) {
 	}
 }
 
+func TestServerOutlastsASuccessorThatExits(t *testing.T) {
+	simulate(t, 1, func(s *sim) {
+		s.setScript(func(x *api.Task) script {
+			return map[string]script{"v2": {lives: time.Second, complete: true}}[imageOf(x)]
+		})
+		spec := simSpec(1, nil)
+		spec.Task.Restart, spec.Update.Order = &api.RestartPolicy{Condition: api.RestartOnFailure}, api.UpdateConfig_START_FIRST
+		s.create(spec)
+		s.awaitServing("v1", 1)
+		time.Sleep(time.Minute)
+		s.image("v2")
+		s.expectResults("v1 running, v2 complete")
+	})
+}
+
 func TestEarlierClientKeepsServerWithoutRestart(t *testing.T) {
 	simulate(t, 1, func(s *sim) {
 		s.create(simSpec(1, withoutRestartKey))
