@@ -83,7 +83,8 @@ func TestMountedSocketSurvivesRestarts(t *testing.T) {
 	}
 	d.Start()
 	d.AwaitContainer(30*time.Second, "plain", "running again", func(c container.InspectResponse) bool {
-		return c.State.Running && !c.State.Restarting && c.State.Pid != plain.State.Pid
+		hasNewProcess := c.State.Pid != 0 && c.State.Pid != plain.State.Pid // it has none until its exit is read
+		return c.State.Running && !c.State.Restarting && hasNewProcess
 	})
 	check("after a start with the daemon")
 }
