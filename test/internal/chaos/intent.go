@@ -21,6 +21,7 @@ type Intent struct {
 	Span
 	Services map[string]Service // by ID
 	Nodes    map[string]Node    // by name
+	Commands []schedule.Step    // that led to it; none if satld has made the change itself
 }
 
 // Service is what the operator wants of a service.
@@ -116,7 +117,7 @@ func (h *History) leavesAlone(t *Task, by Time) bool {
 
 // nextIntent returns the intent in the leader's objects, which were last read at from.
 func (h *History) nextIntent(from Time, services []swarm.Service, nodes []swarm.Node, commands []schedule.Step) (*Intent, error) {
-	in := &Intent{Span{from, never}, map[string]Service{}, map[string]Node{}}
+	in := &Intent{Span{from, never}, map[string]Service{}, map[string]Node{}, commands}
 	for _, stored := range services {
 		var replicas uint64
 		if mode := stored.Spec.Mode.Replicated; mode != nil {

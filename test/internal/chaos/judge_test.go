@@ -46,7 +46,7 @@ func crash(t *Task, at Time)           { t.Crashed, t.Ended = true, at }
 func (s *story) want(at Time, spec schedule.Service) {
 	s.intent().To = at
 	s.Intents = append(s.Intents, &Intent{Span{at, never}, map[string]Service{"": {Spec: spec, Held: spec.Has(schedule.Canaries)}},
-		map[string]Node{"n1": {}, "n2": {Worker: true}, "n3": {Worker: true}}})
+		map[string]Node{"n1": {}, "n2": {Worker: true}, "n3": {Worker: true}}, []schedule.Step{{Op: schedule.Update}}})
 }
 
 func TestJudge(t *testing.T) {
@@ -92,6 +92,13 @@ func TestJudge(t *testing.T) {
 			s.refuse(at)
 		}
 	}
+	duringLongStop := func(happens func(*story)) func(*story) {
+		return func(s *story) { longStop(90 * sec)(s); happens(s) }
+	}
+	churn := func(s *story) {
+		s.Tasks = append(s.Tasks, &Task{Node: 3, Slot: 2, Started: 70 * sec, Live: never, Signalled: 75 * sec, Ended: 75 * sec})
+	}
+	update := func(s *story) { s.want(75*sec, schedule.Default) }
 	crashes := func(n Time) func(*story) {
 		return func(s *story) {
 			s.want(0, schedule.Service{schedule.Attempts: 1})
@@ -152,6 +159,10 @@ func TestJudge(t *testing.T) {
 		{"stop long after the manager's return", lateOrder(230 * sec), promise.None, sim.Request},
 		{"the other task crashes during a drain", longStop(80 * sec), promise.None, ""},
 		{"that drain does not end", longStop(90 * sec), promise.Stopping, sim.Request},
+		{"satld stops another task during that drain", duringLongStop(churn), promise.Stopping, sim.Request},
+		{"satld rolls back during that drain", duringLongStop(func(s *story) { update(s); s.intent().Commands = nil }), promise.Stopping, sim.Request},
+		{"the operator updates during that drain", duringLongStop(update), promise.None, ""},
+		{"another task crashes during that drain", duringLongStop(func(s *story) { churn(s); crash(s.Tasks[2], 75*sec) }), promise.None, ""},
 		{"last task stopped", stopped(schedule.Service{schedule.Replicas: 1}), promise.None, sim.Request},
 		{"stop-first", stopped(schedule.Service{schedule.Replicas: 1, schedule.StopFirst: 1}), promise.NoHealthyTask, ""},
 		{"scaled to 0", stopped(schedule.Service{}), promise.NoHealthyTask, ""},

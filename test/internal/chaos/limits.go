@@ -64,17 +64,22 @@ func (h *History) knownIssue(e promise.Excuse, r *Request, tasks []*Task) promis
 	return promise.None
 }
 
-// lastEvent returns when satld last got something new to react to, up to a time.
+// lastEvent returns the last command, fault, repair or crash up to a time. What satld does with a task or a
+// rollout is no event, or it could renew its own excuses.
 func (h *History) lastEvent(tasks []*Task, until Time) Time {
 	events := []Time{0}
 	for _, f := range h.Faults {
 		events = append(events, f.From, f.To)
 	}
-	for _, in := range h.Intents {
-		events = append(events, in.From, in.To)
+	for i, in := range h.Intents {
+		if len(in.Commands) > 0 { // they took effect while this intent and the previous one overlap
+			events = append(events, in.From, h.Intents[i-1].To)
+		}
 	}
 	for _, t := range tasks {
-		events = append(events, t.passed(), t.closed())
+		if t.Crashed {
+			events = append(events, t.Ended)
+		}
 	}
 	return slices.Max(filter(events, func(at Time) bool { return at <= until }))
 }

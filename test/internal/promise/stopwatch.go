@@ -18,7 +18,7 @@ type Stopwatch struct {
 type Use struct {
 	Excuse Excuse
 	At     time.Duration
-	Event  time.Duration      // the last fault, repair or command, or change of a task, with which the limit begins again
+	Event  time.Duration      // the last step, fault or repair, with which the limit begins again; never an act of satld
 	Specs  []schedule.Service // that the tasks of the service may have
 	Slack  time.Duration
 }

@@ -18,12 +18,9 @@ func (c *client) limit(e promise.Excuse, t target) promise.Excuse {
 	if w.move != nil && (e == promise.Reconnecting || e == promise.NoManager) {
 		e = promise.Moving
 	}
-	event := c.lastEvent()
+	event := c.s.lastEvent()
 	if e == promise.NoDaemon {
 		event = loop.Later(event, c.m.asleep)
-	}
-	if e == promise.CachedName && t.p != nil { // one fault can take several addresses out of DNS, each in its own time
-		event = loop.Later(event, t.p.knownTo[c.m])
 	}
 	if e == promise.WrongPort && t.p.stillWanted() {
 		event = time.Now()
@@ -104,12 +101,14 @@ func (p *process) stillWanted() bool {
 	return s.spec[schedule.App] == schedule.WrongPort || s.unfinished || keptByNode
 }
 
-// lastEvent returns when satld last got something new to react to for the client.
-func (c *client) lastEvent() time.Time {
-	last := c.s.w.disturbed
-	for _, p := range c.s.processes {
-		for _, at := range []time.Time{p.returned, p.harmed, p.ordered, p.withdrawn, p.exit.At, p.learnedBy[c.m]} {
-			last = loop.Later(last, at)
+// lastEvent returns the time of the last step, repair, or failure of one of the service's tasks. What satld does
+// with a task is no event, or it could renew its own excuses.
+func (s *service) lastEvent() time.Time {
+	last := s.w.disturbed
+	for _, p := range s.processes {
+		last = loop.Later(last, p.harmed)
+		if p.crashed() {
+			last = loop.Later(last, p.exit.At)
 		}
 	}
 	return last
