@@ -80,14 +80,20 @@ func (in *Intent) standby(t *Task) bool {
 	return s.Held && s.Spec.Has(schedule.Standby) && s.Spec.Revision() == t.Revision
 }
 
+// onlyDrains reports whether nothing but drains has led to the intent.
+func (in *Intent) onlyDrains() bool {
+	return len(in.Commands) > 0 && !slices.ContainsFunc(in.Commands, func(c schedule.Step) bool { return c.Op != schedule.Drain })
+}
+
 // overBudget reports whether a task follows too many crashes. A new spec has a full budget, and lost
-// nodes, drains and outages of a required service cost none.
+// nodes, a drain of the crashed task's node and outages of a required service cost none.
 func (h *History) overBudget(t *Task, earlier []*Task) bool {
 	most := t.Revision[schedule.Attempts]
 	return most > 0 && most < len(filter(earlier, func(o *Task) bool {
 		return o.Crashed && o.Revision == t.Revision && !h.during(o.Started-reconnection, t.Started, (*Fault).disturbs) &&
 			!h.wanted(o.Started, t.Started, func(in *Intent) bool {
-				return in.From > o.Started || in.nodeOf(o).Drained || in.Services[t.ServiceID].Spec.Has(schedule.RequiresDB)
+				renewed := in.From > o.Started && !in.onlyDrains()
+				return renewed || in.nodeOf(o).Drained || in.Services[t.ServiceID].Spec.Has(schedule.RequiresDB)
 			})
 	}))
 }

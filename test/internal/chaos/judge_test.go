@@ -107,6 +107,14 @@ func TestJudge(t *testing.T) {
 			}
 		}
 	}
+	drained := func(node string) func(*story) {
+		return func(s *story) {
+			crashes(3)(s)
+			s.want(25*sec, schedule.Service{schedule.Attempts: 1})
+			s.intent().Commands = []schedule.Step{{Op: schedule.Drain}}
+			s.intent().Nodes[node] = Node{Worker: true, Drained: true, Since: 25 * sec, Deadline: time.Minute}
+		}
+	}
 	held := func(op schedule.Op, until Time) func(*story) {
 		return func(s *story) {
 			b := s.task(3, 0)
@@ -185,6 +193,8 @@ func TestJudge(t *testing.T) {
 		}, promise.None, ""},
 		{"last attempt", crashes(2), promise.None, ""},
 		{"one attempt more", crashes(3), promise.None, sim.Budget},
+		{"one more on a drained node", drained("n3"), promise.None, ""},
+		{"one more while another node is drained", drained("n2"), promise.None, sim.Budget},
 		{"unhealthy", func(s *story) { s.fault(schedule.Fail, 0, s.a); s.stop(s.a, 70*sec) }, promise.None, ""},
 		{"unhealthy without a leader", func(s *story) {
 			s.fault(schedule.Kill, 1, nil)

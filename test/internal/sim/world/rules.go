@@ -78,6 +78,14 @@ func (s *service) checkStart(p *process) {
 	s.w.readSpecs()
 	p.checkReplica()
 	p.checkBackups()
+	s.checkBudget(p)
+}
+
+// checkBudget counts the crashes in the slot of a process that starts.
+func (s *service) checkBudget(p *process) {
+	if s.spec.Has(schedule.RequiresDB) {
+		return
+	}
 	crashes := 0
 	for _, o := range s.processes {
 		if o == p || o.demands != p.demands || o.slot != p.slot || p.slot == 0 && o.m != p.m {
@@ -85,12 +93,12 @@ func (s *service) checkStart(p *process) {
 		}
 		// A node that is lost or drained costs no attempt, and a new spec has a full budget.
 		counted := o.taskID == p.taskID || o.started.After(loop.Later(s.changed, loop.Later(o.m.unled, p.m.unled)))
-		if o.crashed() && o.revision == p.revision && counted && !o.released {
+		drained := o.m.spec.deadline != 0
+		if o.crashed() && o.revision == p.revision && counted && !o.released && !drained {
 			crashes++
 		}
 	}
-	excused := s.spec.Has(schedule.RequiresDB) || slices.ContainsFunc(s.w.machines, func(m *machine) bool { return m.spec.deadline != 0 })
-	if most := p.revision[schedule.Attempts]; most > 0 && crashes > most && p.revision == s.spec.Revision() && !excused {
+	if most := p.revision[schedule.Attempts]; most > 0 && crashes > most && p.revision == s.spec.Revision() {
 		s.w.broken(sim.Budget, "%v starts after %d crashes, with MaxAttempts %d", p, crashes, most)
 	}
 }
