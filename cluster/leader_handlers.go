@@ -122,7 +122,11 @@ func (h *leaderHandlers) leaveRaft(ctx context.Context, caller string, _ struct{
 }
 
 // index returns the index of the leader's store.
-func (h *leaderHandlers) index(context.Context, string, struct{}) (uint64, error) {
+func (h *leaderHandlers) index(ctx context.Context, _ string, _ struct{}) (uint64, error) {
+	// A leader that was frozen does not know yet that another one has taken over.
+	if err := h.raft.VerifyLeader(ctx); err != nil {
+		return 0, err
+	}
 	return h.raft.GetVersion().Index, nil
 }
 

@@ -85,12 +85,11 @@ func (r *readiness) load(ctx context.Context, first func()) error {
 // leader's had at the call, and reports whether it does. raft's own applied index is not
 // enough: it counts entries before the store contains them.
 func (r *readiness) current(ctx context.Context) bool {
-	if !r.hasLeader() {
-		return false
-	}
-	if r.raft.Leads() {
-		return true
-	}
+	return r.hasLeader() && (r.raft.Leads() || r.catchUp(ctx))
+}
+
+// catchUp is like current, but also has a majority confirm this manager if it leads.
+func (r *readiness) catchUp(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, currentTimeout)
 	defer cancel()
 	var index uint64

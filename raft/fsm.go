@@ -11,6 +11,8 @@ import (
 	hraft "github.com/hashicorp/raft"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/store/storewatch"
 )
 
 // fsm applies the log to the store. It identifies its own proposals by request ID, under mu,
@@ -132,6 +134,7 @@ func (f *fsm) Apply(l *hraft.Log) any {
 		f.applied = l.Index
 		f.mu.Unlock()
 		if mine && fresh {
+			f.announce(l.Index)
 			p.commit()
 			tasks.record(p.actions)
 			p.done <- nil
@@ -152,6 +155,7 @@ func (f *fsm) Apply(l *hraft.Log) any {
 	for _, a := range req.Action {
 		tasks.shed(a.GetTask())
 	}
+	f.announce(l.Index)
 	err = f.store.ApplyStoreActions(req.Action)
 	if err != nil {
 		f.log.Warn("ignoring transaction that contradicts the store", "index", l.Index, "err", err)
@@ -164,6 +168,11 @@ func (f *fsm) Apply(l *hraft.Log) any {
 	f.applying = false
 	f.mu.Unlock()
 	return err
+}
+
+// announce tells the store's watchers the index of the next transaction.
+func (f *fsm) announce(index uint64) {
+	f.store.WatchQueue().Publish(storewatch.EventBegin{Index: index})
 }
 
 // rejectWaiting rejects the waiting proposals as stale, so that their proposers

@@ -16,6 +16,8 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"satld/internal/store/storewatch"
 )
 
 // manualFSM drives an fsm and its store by hand: the test decides whether and when
@@ -98,6 +100,24 @@ func TestCommitThroughTheWaitingTransaction(t *testing.T) {
 	}
 	if names(d.fsm.store)["a"] != "web" {
 		t.Error("the write is not visible after its entry was applied")
+	}
+}
+
+// Watchers learn the index of each transaction, whether or not a local proposer commits it.
+func TestWatchersLearnTheIndex(t *testing.T) {
+	for _, abandoned := range []bool{false, true} {
+		d := newManualFSM()
+		changes, cancel := storewatch.Watch(d.fsm.store.WatchQueue())
+		t.Cleanup(cancel)
+		e, result := d.propose("a", "web")
+		if abandoned {
+			d.abandon(e)
+		}
+		d.apply(e)
+		<-result
+		if got := <-changes; got != (storewatch.EventBegin{Index: d.index}) {
+			t.Errorf("abandoned: %t; the first event is %#v, want index %d", abandoned, got, d.index)
+		}
 	}
 }
 

@@ -172,6 +172,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	f.mu.Lock()
 	f.rejectWaiting()
 	f.mu.Unlock()
+	f.announce(index)
 	err = f.store.Restore(all)
 	f.mu.Lock()
 	defer f.mu.Unlock()

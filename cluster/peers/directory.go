@@ -56,6 +56,8 @@ type Part[I Item | json.RawMessage] struct {
 	More bool `json:",omitempty"`
 	// Stale means that the manager's store may miss changes.
 	Stale bool `json:",omitempty"`
+	// Index is the index in the raft log at which the store has last changed the directory. Earlier releases send none.
+	Index uint64 `json:",omitempty"`
 }
 
 // Encode returns a part as JSON. json.Marshal would scan the items again for each reader.

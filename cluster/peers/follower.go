@@ -34,6 +34,9 @@ type Request struct {
 	After Cursor
 	// Current makes a manager that is stale refuse, because the reader has such a one already.
 	Current bool `json:",omitempty"`
+	// MinIndex is the Part.Index of the directory that the reader has. A manager whose store is older refuses, unless
+	// the leader confirms that store, as after a restore. Earlier releases ignore it.
+	MinIndex uint64 `json:",omitempty"`
 }
 
 // Follower follows the directory of one manager for as long as that answers and is not stale.

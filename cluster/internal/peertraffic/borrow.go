@@ -3,10 +3,12 @@
 package peertraffic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"satld/cluster/peers"
@@ -24,6 +26,15 @@ const (
 // changes is the type of Observer.Changes.
 type changes = func(reported map[string]peers.Report) (peers.Items, <-chan struct{})
 
+// loan is the directory of another manager.
+type loan struct {
+	pending
+	index atomic.Uint64 // see peers.Part; 0 while only earlier releases have answered
+	// replaces is the highest index of a directory that the loan may replace. It exceeds index if the lender has
+	// accepted a higher Request.MinIndex, as after a restore.
+	replaces atomic.Uint64
+}
+
 // borrowWhileStale makes a manager route by another one's directory whenever its own store is stale, until ctx
 // is done. Otherwise a broken link to the leader would leave its ports without a task after an update.
 func (t *Exchange) borrowWhileStale(ctx context.Context) error {
@@ -40,7 +51,7 @@ func (t *Exchange) borrowWhileStale(ctx context.Context) error {
 // borrow follows other managers until this one's store is the better source again.
 func (t *Exchange) borrow(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
-	loan, ended := new(pending), make(chan error, 1)
+	loan, ended := new(loan), make(chan error, 1)
 	f := t.newBorrower(loan)
 	go func() { ended <- f.Run(ctx) }()
 	for failed, stale := time.Now(), time.Now(); loop.Sleep(ctx, staleCheck); {
@@ -49,10 +60,13 @@ func (t *Exchange) borrow(ctx context.Context) error {
 		}
 		if t.Stale() {
 			stale = time.Now()
-		} else if t.loan.Load() == nil || !f.Current() || time.Since(stale) >= returnAfter {
+		} else if t.loan.Load() == nil {
+			break
+		} else if due := !f.Current() || time.Since(stale) >= returnAfter; due && t.reaches(ctx, loan.index.Load()) {
 			break
 		}
-		if time.Since(failed) >= borrowAfter && t.loan.CompareAndSwap(nil, loan) {
+		notOlder := loan.replaces.Load() >= t.routesIndex()
+		if time.Since(failed) >= borrowAfter && notOlder && t.loan.CompareAndSwap(nil, loan) {
 			t.Log.Info("the store may be out of date: using the routes of another manager")
 			t.pending.changed.Notify()
 		}
@@ -64,15 +78,21 @@ func (t *Exchange) borrow(ctx context.Context) error {
 }
 
 // newBorrower returns a follower that reads only from other managers that are not stale.
-func (t *Exchange) newBorrower(loan *pending) *peers.Follower {
+func (t *Exchange) newBorrower(loan *loan) *peers.Follower {
 	f, turn := t.newFollower(), 0
 	around := &detour{t: t}
 	f.Ask = func(ctx context.Context, addr string, r peers.Request) (peers.Part[peers.Item], error) {
-		r.Current = true
+		r.Current, r.MinIndex = true, max(t.routesIndex(), loan.index.Load())
+		ask := t.askManager
 		if t.managerLost(addr) {
-			return around.askAnyNode(ctx, addr, r)
+			ask = around.askAnyNode
 		}
-		return t.askManager(ctx, addr, r)
+		part, err := ask(ctx, addr, r)
+		if err == nil && !part.More {
+			loan.index.Store(cmp.Or(part.Index, loan.index.Load()))
+			loan.replaces.Store(max(part.Index, r.MinIndex))
+		}
+		return part, err
 	}
 	f.AskPage = func(context.Context, string, string) (peers.Page, error) {
 		return peers.Page{}, peers.ErrOnlyPages // such a manager does not say whether it is stale
@@ -99,7 +119,7 @@ func (t *Exchange) newBorrower(loan *pending) *peers.Follower {
 
 // withLoans returns the changes of the borrowed directory while there is one, and otherwise those of the manager's own.
 func (t *Exchange) withLoans(own changes) changes {
-	var source *pending // nil: own
+	var source *loan // nil: own
 	owned, borrowed := peers.Items{}, peers.Items{}
 	return func(reported map[string]peers.Report) (peers.Items, <-chan struct{}) {
 		change, changed := own(reported)

@@ -51,6 +51,9 @@ type simulatedNode struct {
 	old, stale atomic.Bool // it has only the calls of earlier releases; its store is out of date
 	stop       func()
 	hangs      atomic.Bool
+	index      atomic.Uint64 // of its store
+	thawed     atomic.Bool   // no leader confirms its store, although it is not stale
+	unordered  atomic.Bool   // it knows no indexes, like release 0.6.0
 	reads      atomic.Int64
 	polls      atomic.Int64 // that it was sent
 
@@ -69,6 +72,7 @@ func (s *simulation) start(id string, stored *store.MemoryStore, managers ...str
 	n.exchange = New(Config{
 		Self: id, Table: n, Conns: n, Reports: peers.NewReportSequence(id), Settings: peers.DefaultSettings(), Remotes: known,
 		Managers: func() []string { return managers }, Store: stored, Manager: stored != nil, Stale: n.stale.Load,
+		Index: n.index.Load, CatchUp: func(context.Context) bool { return !n.thawed.Load() },
 		Reach: s.reach, Tunnels: s.tunnels, File: s.file, Log: slog.New(slog.DiscardHandler),
 	})
 	n.exchange.detector.Nodes = func() ([]peers.Peer, <-chan struct{}) { return nil, nil } // or it would open connections
@@ -212,6 +216,8 @@ func (n *simulatedNode) answer(ctx context.Context, caller, name string, request
 		return serve(ctx, caller, request, e.report)
 	case name == rpc.CallGetDirectory:
 		return serve(ctx, caller, request, e.readPage)
+	case name == rpc.CallGetChanges && n.unordered.Load():
+		return serve(ctx, caller, request, n.readUnordered)
 	case name == rpc.CallGetChanges && !old:
 		n.reads.Add(1)
 		return serve(ctx, caller, request, e.readChanges)

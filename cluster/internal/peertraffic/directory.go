@@ -64,6 +64,9 @@ func (t *Exchange) editDirectory() changes {
 	var editor peers.Editor
 	var ownSeq uint64
 	return func(reported map[string]peers.Report) (peers.Items, <-chan struct{}) {
+		t.progress.mu.Lock()
+		defer t.progress.mu.Unlock()
+		t.progress.published = t.progress.read
 		change, changed := t.pending.take()
 		// The editor drops the report of a node that is not in the store.
 		_, rejoined := change[peers.Key{Kind: peers.KindNode, ID: t.Self}]
@@ -101,11 +104,14 @@ func (t *Exchange) readChanges(ctx context.Context, _ string, r peers.Request) (
 	if r.Current && t.Stale() {
 		return nil, status.Error(codes.Unavailable, "this manager's store may be out of date")
 	}
+	if !t.reaches(ctx, r.MinIndex) {
+		return nil, status.Error(codes.FailedPrecondition, "this manager's store is older than the caller's routes")
+	}
 	part, err := t.directory.ReadAfter(ctx, r.After)
 	if err != nil {
 		return nil, err
 	}
-	part.Stale = t.Stale()
+	part.Stale, part.Index = t.Stale(), t.progress.get().changed
 	return peers.Encode(part)
 }
 

@@ -73,10 +73,13 @@ type Config struct {
 	Remotes  remotes.Remotes
 	Managers func() []string // the addresses of the other managers
 	Store    *store.MemoryStore
-	Manager  bool        // a worker's store is empty
-	Stale    func() bool // reports whether a manager's store may miss changes
-	File     string      // keeps the directory for the next daemon; optional
-	Log      *slog.Logger
+	Manager  bool          // a worker's store is empty
+	Stale    func() bool   // reports whether a manager's store may miss changes
+	Index    func() uint64 // returns the index in the raft log that a manager's store has reached
+	// CatchUp waits until a manager's store has all that the leader's had at the call, and reports whether it does.
+	CatchUp func(context.Context) bool
+	File    string // keeps the directory for the next daemon; optional
+	Log     *slog.Logger
 }
 
 // Exchange reports to other nodes which tasks serve here, and updates the traffic table
@@ -96,8 +99,11 @@ type Exchange struct {
 	detector  *peers.Detector
 	silent    silentManagers
 	pending   pending
-	loan      atomic.Pointer[pending] // the changes of another manager's directory, while that is used
-	unsaved   pending                 // for File
+	progress  progress             // of directory
+	received  atomic.Uint64        // the index of the follower's directory, or of the saved one
+	loan      atomic.Pointer[loan] // another manager's directory, while that is used
+	unsaved   pending              // for File
+	saved     peers.Items          // from File, until restore takes it
 	held      held
 	absences  absences
 	page      encodedPage
@@ -118,7 +124,7 @@ func New(cfg Config) *Exchange {
 		t.directory = &peers.Directory{Boot: identity.NewID()} // a cursor into the last membership's directory means nothing here
 	} else {
 		t.follower, t.detour = t.newFollower(), &detour{t: t, failed: map[string]bool{}}
-		t.follower.Ask = t.detour.ask
+		t.follower.Ask = t.askInOrder
 	}
 	return t
 }
@@ -138,6 +144,7 @@ func (t *Exchange) Run(ctx context.Context, loaded <-chan struct{}) error {
 	}
 	t.Reports.SetNeeded(t.needed)
 	t.restoreRelays()
+	t.loadSaved()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { t.followAbsences(ctx); return nil })
 	g.Go(func() error { return t.newReporter().Run(ctx) })
@@ -164,7 +171,7 @@ func (t *Exchange) Run(ctx context.Context, loaded <-chan struct{}) error {
 			if !loop.Wait(ctx, loaded, -1) {
 				return nil
 			}
-			return followStore(ctx, t.Store, t.pending.add)
+			return followStore(ctx, t.Store, t.Index, t.storeChanged)
 		})
 	}
 	if t.File != "" {

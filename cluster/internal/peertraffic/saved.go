@@ -33,8 +33,9 @@ const (
 
 // savedDirectory is the content of Config.File.
 type savedDirectory struct {
-	Self string // a node has another ID in each cluster
-	Page peers.Page
+	Self  string // a node has another ID in each cluster
+	Page  peers.Page
+	Index uint64 `json:",omitempty"` // see peers.Part
 }
 
 // keepSaved writes the directory after changes, and a last time when ctx is done. The observer never waits for it.
@@ -48,7 +49,7 @@ func (t *Exchange) keepSaved(ctx context.Context) {
 		}
 		begun := time.Now()
 		items.Apply(change)
-		data, err := json.Marshal(savedDirectory{t.Self, t.withVerdicts(items.Page())})
+		data, err := json.Marshal(savedDirectory{t.Self, t.withVerdicts(items.Page()), t.routesIndex()})
 		rest := min(max(restFactor*time.Since(begun), shortestRest), longestRest)
 		if err == nil {
 			err = atomicfile.Write(t.File, data, 0o600)
@@ -86,24 +87,19 @@ func (t *Exchange) withVerdicts(page peers.Page) peers.Page {
 // restore makes the observer begin with the saved directory if no current one arrives, and reports whether
 // it did. A manager does not pass that on to workers, which may know more.
 func (t *Exchange) restore(ctx context.Context) bool {
+	saved := t.saved
+	if saved == nil {
+		return false
+	}
+	t.saved = nil
 	wait := restoreAfter
 	if t.Moved {
 		wait = restoreAfterMove
 	}
 	bounded, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	if t.File == "" {
-		return false
-	}
-	saved, err := t.readSaved()
 	t.Observer.Absent = downIn(saved)
 	if t.pending.await(bounded) || ctx.Err() != nil {
-		return false
-	}
-	if err != nil {
-		if !errors.Is(err, fs.ErrNotExist) {
-			t.Log.Warn("ignoring the saved routes to other nodes", "file", t.File, "err", err)
-		}
 		return false
 	}
 	t.Log.Info("no current directory yet: using the saved routes to other nodes")
@@ -136,17 +132,32 @@ func downIn(items peers.Items) map[string]bool {
 	return down
 }
 
-func (t *Exchange) readSaved() (peers.Items, error) {
+// loadSaved reads the saved directory. From then on, the node asks only for directories that are not older.
+func (t *Exchange) loadSaved() {
+	if t.File == "" {
+		return
+	}
+	saved, err := t.readSaved()
+	if err != nil {
+		if !errors.Is(err, fs.ErrNotExist) {
+			t.Log.Warn("ignoring the saved routes to other nodes", "file", t.File, "err", err)
+		}
+		return
+	}
+	t.received.Store(saved.Index)
+	t.saved = saved.Page.Items()
+}
+
+func (t *Exchange) readSaved() (saved savedDirectory, err error) {
 	data, err := os.ReadFile(t.File)
 	if err != nil {
-		return nil, err
+		return saved, err
 	}
-	var saved savedDirectory
 	if err := json.Unmarshal(data, &saved); err != nil {
-		return nil, err
+		return saved, err
 	}
 	if saved.Self != t.Self {
-		return nil, fmt.Errorf("they are those of node %q", saved.Self)
+		return saved, fmt.Errorf("they are those of node %q", saved.Self)
 	}
-	return saved.Page.Items(), nil
+	return saved, nil
 }

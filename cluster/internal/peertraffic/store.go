@@ -25,17 +25,21 @@ const rereadInterval = time.Minute
 // Each change leads to the end of a transaction, and is made from the objects in the events: the store
 // itself may be ahead by then. So the view that stops an old task has its successor in traffic. The
 // restore of a snapshot is a transaction like any other.
-func followStore(ctx context.Context, s *store.MemoryStore, onChange func(peers.Items)) error {
+//
+// onChange also gets the index in the raft log that the store had reached. If only that is new, the change is empty.
+func followStore(ctx context.Context, s *store.MemoryStore, storeIndex func() uint64, onChange func(peers.Items, uint64)) error {
 	have := make(peers.Items)
 	for ctx.Err() == nil {
 		var tx store.ReadTx
 		var changes chan events.Event
 		var cancel func()
+		var index uint64
 		// The lock of an update lets the events begin exactly after tx. That is a snapshot, so it can
 		// be read without holding up writers.
 		err := s.Update(func(store.Tx) error {
 			changes, cancel = storewatch.Watch(s.WatchQueue())
 			s.View(func(snapshot store.ReadTx) { tx = snapshot })
+			index = storeIndex()
 			return nil
 		})
 		if err != nil {
@@ -44,10 +48,9 @@ func followStore(ctx context.Context, s *store.MemoryStore, onChange func(peers.
 		v := readClusterView(tx)
 		v.take()
 		change := maps.Clone(v.items).Replacing(have)
-		if have.Apply(change); len(change) > 0 {
-			onChange(change)
-		}
-		v.follow(ctx, s, changes, onChange)
+		have.Apply(change)
+		onChange(change, index)
+		v.follow(ctx, s, changes, index, onChange)
 		cancel()
 		have = v.items
 	}
@@ -55,7 +58,7 @@ func followStore(ctx context.Context, s *store.MemoryStore, onChange func(peers.
 }
 
 // follow applies events until the store has to be read again, or ctx is done.
-func (v *clusterView) follow(ctx context.Context, s *store.MemoryStore, changes <-chan events.Event, onChange func(peers.Items)) {
+func (v *clusterView) follow(ctx context.Context, s *store.MemoryStore, changes <-chan events.Event, index uint64, onChange func(peers.Items, uint64)) {
 	reread := time.NewTimer(rereadInterval)
 	defer reread.Stop()
 	due := reread.C // nil within a transaction
@@ -67,16 +70,17 @@ func (v *clusterView) follow(ctx context.Context, s *store.MemoryStore, changes 
 		case <-due:
 			return
 		case event := <-changes:
-			if _, committed := event.(state.EventCommit); !committed {
+			switch e := event.(type) {
+			case storewatch.EventBegin:
+				index = e.Index
+			case state.EventCommit:
+				if due = reread.C; v.keysChanged {
+					s.View(v.readKeys)
+				}
+				onChange(v.take(), index)
+			default:
 				v.apply(event)
 				due = nil
-				continue
-			}
-			if due = reread.C; v.keysChanged {
-				s.View(v.readKeys)
-			}
-			if change := v.take(); change != nil {
-				onChange(change)
 			}
 		}
 	}

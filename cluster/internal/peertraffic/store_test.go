@@ -130,12 +130,21 @@ func writeAny(tx store.Tx, random *rand.Rand) error {
 	return write(tx, task, exists, store.CreateTask, store.UpdateTask, store.DeleteTask)
 }
 
+// followItems is followStore without indexes.
+func followItems(t *testing.T, s *store.MemoryStore, onChange func(peers.Items)) {
+	followStore(t.Context(), s, func() uint64 { return 0 }, func(change peers.Items, _ uint64) {
+		if len(change) > 0 {
+			onChange(change)
+		}
+	})
+}
+
 // After any writes and restored snapshots, the changes add up to the whole store.
 func TestChangesAgreeWithReadingAll(t *testing.T) {
 	for seed := range uint64(10) {
 		synctest.Test(t, func(t *testing.T) {
 			s, random, have := newStore(t), rand.New(rand.NewPCG(seed, 0)), make(peers.Items)
-			go followStore(t.Context(), s, have.Apply)
+			go followItems(t, s, have.Apply)
 			snapshot := new(api.StoreSnapshot)
 			for step := range 100 {
 				update(t, s, func(tx store.Tx) (err error) {
@@ -179,7 +188,7 @@ func TestNoViewLacksTheSuccessor(t *testing.T) {
 		update(t, s, func(tx store.Tx) error {
 			return errors.Join(store.CreateNode(tx, storedNode("a")), store.CreateTask(tx, task(0)))
 		})
-		go followStore(t.Context(), s, func(change peers.Items) {
+		go followItems(t, s, func(change peers.Items) {
 			have.Apply(change)
 			if tasks := have.Page().View("").Tasks; len(tasks) != 1 {
 				t.Errorf("the view has %+v", tasks)
@@ -205,7 +214,7 @@ func TestMissedEventIsMadeUpFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, have := newStore(t), make(peers.Items)
 		var changes pending
-		go followStore(t.Context(), s, changes.add)
+		go followItems(t, s, changes.add)
 		synctest.Wait()
 		s.WatchQueue().Publish(api.EventCreateNode{Node: storedNode("phantom")})
 		update(t, s, func(tx store.Tx) error { return store.CreateNode(tx, storedNode("a")) })

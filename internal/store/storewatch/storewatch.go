@@ -16,6 +16,12 @@ import (
 	"satld/internal/util/loop"
 )
 
+// EventBegin precedes the events of a transaction, or of a restored snapshot. SwarmKit's state.EventCommit
+// has no version in a batch, or on a follower.
+type EventBegin struct {
+	Index uint64 // in the raft log
+}
+
 // Watch is state.Watch, but cancel may be called while the store is being closed. There,
 // cancel waits for the queue, which waits until the caller has read its pending events.
 func Watch(queue *watch.Queue, specifiers ...api.Event) (changes chan events.Event, cancel func()) {
