@@ -30,9 +30,15 @@ func Stopped(spec *api.ServiceSpec) bool {
 	return hasStopMark(spec.Annotations.Labels, cmp.Or(spec.Task.Placement, &api.Placement{}).Constraints)
 }
 
+// IsScaledToZero reports whether a service is replicated, and has no replicas.
+func IsScaledToZero(spec *swarm.ServiceSpec) bool {
+	r := spec.Mode.Replicated
+	return r != nil && r.Replicas != nil && *r.Replicas == 0
+}
+
 func requestStopped(spec *swarm.ServiceSpec) bool {
-	if r := spec.Mode.Replicated; r != nil {
-		return r.Replicas != nil && *r.Replicas == 0
+	if spec.Mode.Replicated != nil {
+		return IsScaledToZero(spec)
 	}
 	return hasStopMark(spec.Labels, cmp.Or(spec.TaskTemplate.Placement, &swarm.Placement{}).Constraints)
 }

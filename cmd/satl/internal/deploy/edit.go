@@ -8,6 +8,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
+	"satld/internal/model/facts"
 	"satld/internal/model/reason"
 )
 
@@ -64,7 +65,7 @@ func (p *Plan) change(ctx context.Context, s *Service, change func(*swarm.Servic
 		return err
 	}
 	s.Before, s.declared = &now, now.Spec
-	if !IsScaledToZero(now.Spec) { // a project from release 0.5.0 must not lose its volumes to this change
+	if !facts.IsScaledToZero(&now.Spec) { // a project from release 0.5.0 must not lose its volumes to this change
 		if err := p.daemon.identify(ctx, &s.declared, &now); err != nil {
 			return err
 		}
@@ -72,10 +73,4 @@ func (p *Plan) change(ctx context.Context, s *Service, change func(*swarm.Servic
 	change(&s.declared)
 	s.forced = s.declared.TaskTemplate.ForceUpdate != now.Spec.TaskTemplate.ForceUpdate
 	return nil
-}
-
-// IsScaledToZero reports whether a service is replicated, and has no replicas.
-func IsScaledToZero(spec swarm.ServiceSpec) bool {
-	r := spec.Mode.Replicated
-	return r != nil && r.Replicas != nil && *r.Replicas == 0
 }

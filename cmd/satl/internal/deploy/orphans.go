@@ -10,6 +10,7 @@ import (
 	"github.com/distribution/reference"
 	"github.com/docker/docker/api/types/swarm"
 
+	"satld/internal/model/facts"
 	"satld/internal/model/traits"
 )
 
@@ -24,7 +25,7 @@ func (p *Plan) checkStaying(ctx context.Context, stack Stack, other *swarm.Servi
 	}
 	for _, s := range p.Services {
 		var before traits.Description
-		if s.Before != nil && !IsScaledToZero(s.Before.Spec) {
+		if s.Before != nil && !facts.IsScaledToZero(&s.Before.Spec) {
 			before = traits.OfRequest(&s.Before.Spec)
 		}
 		next := traits.OfRequest(&s.declared)

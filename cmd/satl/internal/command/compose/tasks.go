@@ -24,6 +24,7 @@ import (
 	"satld/cmd/satl/internal/cmdtree"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/deployment"
+	"satld/internal/model/facts"
 	"satld/internal/util/escape"
 )
 
@@ -52,7 +53,7 @@ func newComposeLogs(docker command.Cli, project inProject, file *pflag.Flag) *co
 			return err
 		}
 		for _, s := range services {
-			if deploy.IsScaledToZero(s.Spec) {
+			if facts.IsScaledToZero(&s.Spec) {
 				fmt.Fprintf(docker.Err(), "WARNING: %s is stopped, so its tasks and their logs are gone\n", escape.Line(s.Spec.Name))
 			}
 		}
