@@ -132,7 +132,7 @@ func hostPort(ports []*api.PortConfig) uint32 {
 
 // FromRequest reads a spec of Docker's API, which need not be valid.
 func FromRequest(s *swarm.ServiceSpec) Spec {
-	spec := Spec{Labels: s.Labels, JobMode: s.Mode.ReplicatedJob != nil || s.Mode.GlobalJob != nil}
+	spec := lifetimeInput(s)
 	spec.Global, spec.Several = s.Mode.Global != nil, s.Mode.Global != nil
 	spec.StartFirst = new(s.UpdateConfig != nil && s.UpdateConfig.Order == swarm.UpdateOrderStartFirst)
 	if r := s.Mode.Replicated; r != nil && r.Replicas != nil {
@@ -144,15 +144,21 @@ func FromRequest(s *swarm.ServiceSpec) Spec {
 	if p := s.TaskTemplate.Placement; p != nil {
 		spec.PerNode = p.MaxReplicas
 	}
-	if p := s.TaskTemplate.RestartPolicy; p != nil {
-		spec.Restart = restartPolicies[p.Condition]
-	}
 	if s.EndpointSpec != nil {
 		for _, p := range s.EndpointSpec.Ports {
 			if p.PublishMode == swarm.PortConfigPublishModeHost {
 				spec.HostPort = cmp.Or(spec.HostPort, p.PublishedPort)
 			}
 		}
+	}
+	return spec
+}
+
+// lifetimeInput is the part of FromRequest that lifetimeOf reads.
+func lifetimeInput(s *swarm.ServiceSpec) Spec {
+	spec := Spec{Labels: s.Labels, JobMode: s.Mode.ReplicatedJob != nil || s.Mode.GlobalJob != nil}
+	if p := s.TaskTemplate.RestartPolicy; p != nil {
+		spec.Restart = restartPolicies[p.Condition]
 	}
 	return spec
 }

@@ -36,7 +36,7 @@ func TaskLifetime(t *api.Task) Lifetime {
 }
 
 // RequestLifetime is LifetimeOf for a spec of Docker's API.
-func RequestLifetime(s *swarm.ServiceSpec) Lifetime { return lifetimeOf(FromRequest(s), Seen{}) }
+func RequestLifetime(s *swarm.ServiceSpec) Lifetime { return lifetimeOf(lifetimeInput(s), Seen{}) }
 
 func hasJobMode(s *api.ServiceSpec) bool {
 	return s.GetReplicatedJob() != nil || s.GetGlobalJob() != nil
