@@ -12,7 +12,10 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
+	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
 	"satld/traffic"
 )
@@ -110,6 +113,42 @@ func publisher(t testing.TB, manager, on *running) (taskID string) {
 		return fmt.Sprint(all)
 	})
 	return taskID
+}
+
+// After a restore, a worker's index is higher than any manager's. Only a majority can confirm that.
+func TestReaderAheadOfTheLog(t *testing.T) {
+	t.Parallel()
+	start := func() *running {
+		return startNode(t, stateDir(t), newFake(), func(c *Config) { c.Traffic = newFakeTraffic() })
+	}
+	a, b, w := start(), start(), start()
+	join(t, b, a, api.NodeRoleManager)
+	join(t, w, a, api.NodeRoleWorker)
+	read := func(from *running, minIndex uint64) (part peers.Part[peers.Item], err error) {
+		err = w.m().conns.CallManager(t.Context(), from.AdvertiseAddr(), rpc.CallGetChanges, peers.Request{MinIndex: minIndex}, &part)
+		return part, err
+	}
+	const ahead = 1 << 40
+	for _, manager := range []*running{a, b} {
+		eventually(t, 20*time.Second, "a confirmed manager answers", func() string {
+			if part, err := read(manager, ahead); err != nil || part.Index == 0 {
+				return fmt.Sprintf("index %d, error %v", part.Index, err)
+			}
+			return ""
+		})
+	}
+	if err := b.stop(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, 20*time.Second, "a manager without a majority refuses", func() string {
+		if _, err := read(a, ahead); status.Code(err) != codes.FailedPrecondition {
+			return fmt.Sprint("error ", err)
+		}
+		return ""
+	})
+	if _, err := read(a, 1); err != nil {
+		t.Errorf("it also refuses a reader that is behind: %v", err)
+	}
 }
 
 // A worker asks the other nodes itself. If one does not answer, the worker
