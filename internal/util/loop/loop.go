@@ -77,6 +77,14 @@ func Go(f func()) <-chan struct{} {
 	return done
 }
 
+// Earliest returns the earlier of two times. Zero stands for no time at all.
+func Earliest(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
 // Later returns the later of two times.
 func Later(a, b time.Time) time.Time {
 	if b.After(a) {

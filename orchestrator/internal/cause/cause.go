@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+// Package cause lists why satld stops or replaces a task. Its table has all that a cause changes about a replacement.
+package cause
+
+// Cause is why a task should go.
+type Cause int
+
+// The causes. The table describes each.
+const (
+	None Cause = iota
+	Update
+	Canary
+	Drain
+	Shutdown
+	Relief
+	Rebalance
+	Absence
+	Recalled
+	NodeLost
+	VolumeLost
+	Misplaced
+	Ineligible
+	Ended
+	Completed
+	Superseded
+	Duplicate
+	Discarded
+	Evicted
+	Surplus
+	Unneeded
+	Unfit
+	FailedSuccessor
+	NodeReturned
+	Interrupted
+	TimedOut
+	ServiceRemoved
+)
+
+// Rules is a row of the table.
+type Rules struct {
+	Text      string
+	Successor Successor
+	Overlap   Overlap
+	Window    Window
+	NoRoom    NoRoom
+	OldStops  OldStops
+}
+
+var table = [...]Rules{
+	// With these causes, the old task serves while its successor takes the four steps.
+	Update:    {Text: "slot is updated", Successor: InRollout, Overlap: AsInRollout, Window: RolloutWindow, NoRoom: ShareRoom},
+	Canary:    {Text: "slot gets a canary", Successor: InRollout, Overlap: AsInRollout, Window: RolloutWindow, OldStops: Never},
+	Drain:     {Text: "task leaves a draining node", Successor: StandIn, Overlap: IfStartFirstOrReplicated, Window: DrainWindow, NoRoom: FreePort},
+	Shutdown:  {Text: "task leaves a node that shuts down", Successor: StandIn, Overlap: IfStartFirstOrReplicated, OldStops: OnceProven},
+	Relief:    {Text: "task is unhealthy", Successor: StandIn, Overlap: IfStartFirst, OldStops: OnceProven},
+	Rebalance: {Text: "task moves to another node", Successor: Move, Overlap: UnlessItHasData, Window: WhileOldServes},
+	Absence:   {Text: "absent task is replaced", Overlap: Always},
+
+	// With these, the task goes at once.
+	Recalled:        {Text: "absent task is replaced"},
+	NodeLost:        {Text: "task's node is lost"},
+	VolumeLost:      {Text: "task's volume is on another node"},
+	Misplaced:       {Text: "assigned node no longer meets constraints"}, // Docker's text
+	Ineligible:      {Text: "node is not eligible"},
+	Ended:           {Text: "task ended"},
+	Completed:       {Text: "new task has completed"},
+	Superseded:      {Text: "update or run is superseded"},
+	Duplicate:       {Text: "slot has two tasks"},
+	Discarded:       {Text: "canary is discarded"},
+	Evicted:         {Text: "another task of the service needs its room on the node"},
+	Surplus:         {Text: "surplus slot"},
+	Unneeded:        {Text: "task is not needed"},
+	Unfit:           {Text: "task is replaced before its start"},
+	FailedSuccessor: {Text: "successor has failed"},
+	NodeReturned:    {Text: "task's node is back"},
+	Interrupted:     {Text: "attempt has ended"},
+	TimedOut:        {Text: "job has timed out"},
+	ServiceRemoved:  {Text: "service was removed"},
+}
+
+// Rules returns the row of a cause.
+func (c Cause) Rules() Rules { return table[c] }
+
+// String implements fmt.Stringer.
+func (c Cause) String() string { return table[c].Text }
+
+// Successor says how a successor is marked, takes over and fails. The marks differ because earlier releases read them.
+type Successor int
+
+// The kinds of successors.
+const (
+	Restarted Successor = iota // an ordinary task; the restart policy applies to it
+	InRollout                  // it has Rollout.ID; if it fails, the failure action applies
+	StandIn                    // it has Drain.StandsInFor, and restarts and rollouts do not see it; if it fails, it is removed
+	Move                       // it has Rebalance.Replaces; if it fails or cannot overlap, it is stopped
+)
+
+// Overlap says when a successor starts before the old task stops. Except in the first two, data can rule that out.
+type Overlap int
+
+// The rules for an overlap.
+const (
+	Always                   Overlap = iota // nothing can stop the old task
+	AsInRollout                             // by the order of the present update or rollback
+	IfStartFirst                            // if updates start first
+	IfStartFirstOrReplicated                // also if copies of the task already run side by side
+	UnlessItHasData                         // the user has asked for the overlap, and the successor is on another node
+)
+
+// Window says how long a successor must serve before the old task stops.
+type Window int
+
+// The windows.
+const (
+	NoWindow       Window = iota // the old task cannot wait, or is of no use
+	RolloutWindow                // the monitoring window of the present update or rollback
+	DrainWindow                  // that of updates, but at most a tenth of the drain's deadline
+	WhileOldServes               // that of updates, unless the old task has ceased to serve
+)
+
+// NoRoom says what happens if the successor finds no node.
+type NoRoom int
+
+// The answers to a lack of room.
+const (
+	Wait      NoRoom = iota
+	ShareRoom        // it is prepared in the old task's room
+	FreePort         // the old task stops if all other nodes have its host port in use
+)
+
+// OldStops says when the leader stops the old task.
+type OldStops int
+
+// The times of that stop.
+const (
+	WhenNeeded OldStops = iota // once the successor is proven or, if the two cannot overlap, prepared
+	OnceProven                 // if the two cannot overlap, its node stops it in its own time
+	Never                      // another cause takes over, as after a promotion
+)
+
+// Set is a set of causes.
+type Set uint64
+
+// With returns the set with one more cause.
+func (s Set) With(c Cause) Set { return s | 1<<c }
+
+// Has reports whether a cause is in the set.
+func (s Set) Has(c Cause) bool { return s&(1<<c) != 0 }
