@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package guard
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/traits"
+	"satld/orchestrator/internal/cause"
+	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/internal/task"
+)
+
+// lastTasks keeps a service from losing all the tasks that it relies on: those of its highest role.
+//
+// For example, three old tasks are Serving and a new one is OnTrial. Of three stops, two are allowed and rely on the third
+// task. That stays until the new one is proven, which the same write may record.
+//
+// If two tasks are Silent and none serves for certain, both stay: either may be the one that still serves.
+type lastTasks struct {
+	*snapshot.Snapshot
+	taken map[*snapshot.Task]bool // by the stops that were allowed so far
+}
+
+// among returns the tasks of a list that the service still relies on.
+func (l lastTasks) among(tasks snapshot.List) snapshot.List {
+	_, top := l.Relied()
+	return tasks.Only(func(t *snapshot.Task) bool { return t.Role == top && !l.taken[t] })
+}
+
+// successorIn returns the task that a stop leaves in the place of those that it takes, or nil.
+func (l lastTasks) successorIn(stop Stop) *snapshot.Task {
+	_, top := l.Relied()
+	for _, d := range stop.Others {
+		if d.Role() >= max(top, snapshot.OnTrial) {
+			return d.Base
+		}
+	}
+	return nil
+}
+
+// allow reports whether a stop may take some of the tasks. successor may be nil.
+func (l lastTasks) allow(c cause.Cause, taken snapshot.List, successor *snapshot.Task) bool {
+	all, top := l.Relied()
+	othersServe := top > snapshot.Silent && len(l.taken)+len(taken) < len(all)
+	if len(taken) == 0 || successor != nil || othersServe {
+		return true
+	}
+	return mayGoLast(l.Snapshot, taken[0], taken[0].Causes.With(c))
+}
+
+// take records a stop, and reports whether it has ended a task that served for certain.
+func (l lastTasks) take(taken snapshot.List) bool {
+	for _, t := range taken {
+		l.taken[t] = true
+	}
+	return len(taken) > 0 && taken[0].Role > snapshot.Silent
+}
+
+// remaining returns a task that no stop has taken, or nil.
+func (l lastTasks) remaining() *snapshot.Task {
+	all, _ := l.Relied()
+	return all.First(func(t *snapshot.Task) bool { return !l.taken[t] })
+}
+
+// ruling is what a cause says about the stop of the last task.
+type ruling int
+
+const (
+	undecided ruling = iota // another cause of the task may allow it
+	goes
+	stays
+)
+
+func goesIf(holds bool) ruling {
+	if holds {
+		return goes
+	}
+	return stays
+}
+
+// exceptions lists the causes for which a task may stop although no other serves then. The first that decides wins.
+var exceptions = [...]struct {
+	cause cause.Cause
+	rule  func(*snapshot.Snapshot, *snapshot.Task) ruling
+}{
+	{cause.VolumeLost, func(*snapshot.Snapshot, *snapshot.Task) ruling { return goes }},
+	{cause.Recalled, func(_ *snapshot.Snapshot, t *snapshot.Task) ruling { return goesIf(!snapshot.MayResume(t)) }},
+	{cause.Absence, func(_ *snapshot.Snapshot, t *snapshot.Task) ruling { return goesIf(traits.OfTask(t.Task).Roams()) }},
+	{cause.Update, inUpdate},
+	{cause.Drain, inDrain},
+	{cause.Misplaced, mustLeave},
+	{cause.Ineligible, mustLeave},
+}
+
+// mayGoLast reports whether the user has asked for the stop of a task, even if no other serves then. Each cause
+// of the task counts: an update that stops all replicas at once does not wait because one of them is also drained.
+func mayGoLast(s *snapshot.Snapshot, t *snapshot.Task, causes cause.Set) bool {
+	if s.Stopped() {
+		return true
+	}
+	for _, e := range exceptions {
+		if !causes.Has(e.cause) {
+			continue
+		}
+		if r := e.rule(s, t); r != undecided {
+			return r == goes
+		}
+	}
+	return false
+}
+
+func inUpdate(s *snapshot.Snapshot, t *snapshot.Task) ruling {
+	if replacesAllAtOnce(s, t) || t.Slot.HasCompleted() { // in the latter case, the service is no longer meant to serve
+		return goes
+	}
+	return undecided
+}
+
+func inDrain(s *snapshot.Snapshot, t *snapshot.Task) ruling {
+	if s.Reached(t.DrainEnd()) {
+		return goes
+	}
+	if s.Replicas == 1 && !t.Overlaps(cause.Drain) {
+		return goes // its stand-in can only start after it
+	}
+	mayRun := t.Lingers || t.MayHaveStarted() && !t.Reachable()
+	if mayRun && traits.OfTask(t.Task).AllowsStandIn() {
+		return stays // its stand-in starts first
+	}
+	return mustLeave(s, t)
+}
+
+// mustLeave lets a task leave its node if waiting cannot help.
+func mustLeave(s *snapshot.Snapshot, t *snapshot.Task) ruling {
+	relied, _ := s.Relied()
+	return goesIf(len(relied) == 1 && !expectsRelief(s, t))
+}
+
+// expectsRelief reports whether another replica may come to serve while a task stays on a node that it must leave.
+func expectsRelief(s *snapshot.Snapshot, t *snapshot.Task) bool {
+	if s.Global && slices.ContainsFunc(slices.Collect(maps.Values(s.Nodes)), s.Accepts) {
+		return true
+	}
+	return s.Tasks.Any(func(o *snapshot.Task) bool {
+		if !o.Live || o.IsCanary() || o.Has(cause.Drain) || o.Has(cause.Misplaced) {
+			return false
+		}
+		if o.Slot.Number == t.Slot.Number {
+			waitsForStop := o.DesiredState != api.TaskStateRunning
+			return !waitsForStop && !task.FindsNoNode(o.Task)
+		}
+		// The task's own successor gives its room up to another slot.
+		inTheWay := func(next *snapshot.Task) bool {
+			return next != t && next.Slot.Number == t.Slot.Number && snapshot.Obstructs(next, o)
+		}
+		return !task.FindsNoNode(o.Task) || s.Tasks.Any(inTheWay)
+	})
+}
+
+// replacesAllAtOnce reports whether a rollout is meant to stop all old tasks before it starts new ones.
+//
+// With stop-first, that is so for 1 replica and the default parallelism of 1, or for 3 replicas and a parallelism of 3 or 0.
+// With 2 replicas and a parallelism of 1 it is not, even if one of them is down: the other stays until the first is updated.
+func replacesAllAtOnce(s *snapshot.Snapshot, old *snapshot.Task) bool {
+	goesOn := s.Rollout.Active() || continuesIn(s, old.Slot)
+	if !goesOn || s.Canaries.Holds || s.ScalesDown {
+		return false
+	}
+	replicas := 0
+	for _, p := range s.Progress() {
+		if p.Unfinished() || p.Last().Status.State != api.TaskStateCompleted { // or else it was meant to run once
+			replicas++
+		}
+	}
+	for _, sl := range s.Slots {
+		mayReturn := len(sl.Absent) > 0 || sl.Reboots()
+		if mayReturn && !sl.InScope() { // a global service keeps the replica of such a node
+			replicas++
+		}
+	}
+	if old.Overlaps(cause.Update) && !traits.OfTask(old.Task).Has(traits.HostPort) {
+		return replicas == 1 && s.Tasks.Any((*snapshot.Task).WaitsInPlace) // the preset's order has given way
+	}
+	return s.Rollout.Config.AtATime() >= replicas
+}
+
+// continuesIn reports whether a rollout has ended despite a failure in a slot, and a new task is prepared there after all.
+func continuesIn(s *snapshot.Snapshot, sl *snapshot.Slot) bool {
+	next := sl.Progress().New
+	return next != nil && next.Status.State == api.TaskStateReady && !s.Rollout.CompletedAt.IsZero()
+}

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package snapshot
+
+import (
+	"slices"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/condition"
+	"satld/internal/model/depends"
+	"satld/internal/model/replica"
+	"satld/internal/model/traits"
+	"satld/orchestrator/internal/cause"
+	"satld/orchestrator/internal/task"
+)
+
+// This file has all that decides whether two tasks of a slot may run at the same time.
+
+// Overlaps reports whether the successor of a task starts before the task stops. The cause names the rule, and the
+// description of the service (package traits) can overrule it.
+func (t *Task) Overlaps(c cause.Cause) bool {
+	rule := c.Rules().Overlap
+	switch rule {
+	case cause.Always:
+		return true
+	case cause.AsInRollout:
+		return t.s.Rollout.Overlaps
+	}
+	if mustStopFirst(t) {
+		return false
+	}
+	d := traits.OfTask(t.Task)
+	if rule == cause.UnlessItHasData {
+		return !d.Pinned() && !d.Roams() && !d.Members
+	}
+	besideReplicas := rule == cause.IfStartFirstOrReplicated && t.s.Replicas > 1
+	return d.AllowsStandIn() && (besideReplicas || t.s.Updates.StartFirst)
+}
+
+// rolloutOverlaps returns Rollout.Overlaps.
+func rolloutOverlaps(s *Snapshot) bool {
+	if s.Canaries.Holds {
+		return true
+	}
+	if s.Tasks.Any(func(t *Task) bool { return t.Outdated && mustStopFirst(t) }) {
+		return false
+	}
+	// A rollback may return to an update that was superseded before it could prove itself.
+	resumesUpdate := s.Rollout.IsRollback() && s.Tasks.Any(predatesSpec)
+	return s.Rollout.Config.StartFirst || resumesUpdate && s.Updates.StartFirst
+}
+
+// predatesSpec reports whether a task is outdated, and from an earlier version than the service's spec.
+func predatesSpec(t *Task) bool {
+	if task.ToldToStop(t.Task) || !t.Outdated {
+		return false
+	}
+	own, wanted := t.Version(), t.s.Service.SpecVersion
+	return own != nil && wanted != nil && own.Index < wanted.Index
+}
+
+// mustStopFirst reports whether the description of the service, with what a task's node has seen, rules out the preset's order.
+func mustStopFirst(t *Task) bool {
+	s := t.s
+	if s.Migration {
+		return true
+	}
+	if replica.Of(t.Task) == "" && s.Replicas != 1 {
+		return false // nothing does, and large services are spared the work
+	}
+	overruled := s.Updates.StartFirst && condition.Describe(&s.Service.Spec, t.Task).Order == traits.StopFirst
+	return overruled || traits.OfTask(t.Task).MustStopFirst()
+}
+
+// SharesData reports whether a successor may get the node on which another task has their data.
+func SharesData(successor, other *Task) bool {
+	return (successor.NodeID == "" || successor.NodeID == other.NodeID) && traits.OfTask(successor.Task).Pinned()
+}
+
+// MayResume reports whether a task that was replaced is needed after all, and can do no harm beside its successors.
+func MayResume(t *Task) bool {
+	s := t.s
+	if _, top := s.Relied(); top > Silent || !t.Serves() || t.HeldBack() {
+		return false
+	}
+	mustLeave := t.Node == nil || t.Node.Spec.Availability == api.NodeAvailabilityDrain || t.Has(cause.Misplaced)
+	if mustLeave || t.IsCanary() {
+		return false
+	}
+	if !t.Overlaps(cause.Drain) || t.HasOlderSpec() && !versionsMayMix(s) {
+		return false
+	}
+	mayBeInTheWay := s.Tasks.Any(func(o *Task) bool { return o.Live && task.LacksRoom(o.Task) })
+	return !mayBeInTheWay
+}
+
+// versionsMayMix reports whether updates run old tasks beside new ones, and no job may have migrated their data since.
+func versionsMayMix(s *Snapshot) bool {
+	rolling := s.Updates.StartFirst || uint64(s.Updates.AtATime()) < s.Replicas //nolint:gosec // it is positive
+	return rolling && !followsJob(s)
+}
+
+// followsJob reports whether the service starts after a job, which may be a migration of its Compose project.
+func followsJob(s *Snapshot) bool {
+	if len(s.Jobs) > 0 {
+		return true
+	}
+	return slices.ContainsFunc(depends.Of(s.Service.Spec.Annotations.Labels), func(d depends.Dependency) bool {
+		if d.Condition == depends.Completed {
+			return true
+		}
+		other := s.Dependency(d)
+		return other != nil && traits.LifetimeOf(&other.Spec).IsJob()
+	})
+}
