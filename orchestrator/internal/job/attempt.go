@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package job
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/condition"
+	"satld/internal/model/jobrun"
+	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
+	"satld/internal/util/loop"
+	"satld/orchestrator/internal/cause"
+	"satld/orchestrator/internal/intent"
+	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/internal/specs"
+	"satld/orchestrator/internal/task"
+)
+
+// This file has what may cut an attempt short, and what follows.
+
+// resultWait is how long a new leader waits for the results of runs before it enforces their timeouts.
+const resultWait = 15 * time.Second
+
+// planRunning decides about a job's task that was told to start.
+func (r *run) planRunning(s *snapshot.Snapshot, t *snapshot.Task) []intent.Intent {
+	deadline := timeout(s, cmp.Or(t.State.Job.RunBeganAt, task.CreatedAt(t.Task)))
+	switch {
+	case overruled(s, t):
+		return []intent.Intent{intent.RemovalOf(cause.Superseded, t)}
+	case s.Reached(deadline):
+		return []intent.Intent{timeOut(s, t)}
+	}
+	return append(planAttempt(s, t, r.fail), intent.Wait(deadline))
+}
+
+// overruled reports whether an operator has asked for a new run in the place of a task's.
+func overruled(s *snapshot.Snapshot, t *snapshot.Task) bool {
+	if jobrun.Current(s.Service, t.Task) || jobrun.IsKept(s.Service) {
+		return false
+	}
+	if specs.Stacked(s.Service) {
+		return t.ForcedOut()
+	}
+	return !t.HasCurrentVersion()
+}
+
+// timeout returns when a run times out, or zero if it has no timeout or has not begun.
+func timeout(s *snapshot.Snapshot, began time.Time) time.Time {
+	limit := jobrun.Timeout(s.Service)
+	if limit == 0 || began.IsZero() {
+		return time.Time{}
+	}
+	return loop.Later(loop.Later(began, s.Stepped).Add(limit), s.AfterElection(resultWait))
+}
+
+// timeOut stops an attempt without a retry.
+func timeOut(s *snapshot.Snapshot, t *snapshot.Task) intent.Stop {
+	stop := intent.StopOf(cause.TimedOut, t)
+	own := &stop.Tasks[0].State.Job
+	own.Interruption, own.TimedOut = "the run has exceeded its timeout of "+task.ShortDuration(jobrun.Timeout(s.Service)), true
+	return stop
+}
+
+// interrupter ends an attempt. why is "" if it has ended by itself.
+type interrupter func(s *snapshot.Snapshot, t *snapshot.Task, why string) intent.Stop
+
+// planAttempt interrupts an attempt that has lost its volume, or at the deadline of a drain. It waits for
+// one whose node is down: the task may well be running, and a second one would repeat its work.
+func planAttempt(s *snapshot.Snapshot, t *snapshot.Task, interrupt interrupter) []intent.Intent {
+	if t.Has(cause.VolumeLost) {
+		return []intent.Intent{interrupt(s, t, t.State.Volume.LostReason)}
+	}
+	if !t.Has(cause.Drain) {
+		return intent.MarkDrain(s, t)
+	}
+	stop := interrupt(s, t, "it was stopped at the deadline of its node's drain")
+	stop.Deadline = t.DrainEnd()
+	if s.Reached(stop.Deadline) {
+		return []intent.Intent{stop}
+	}
+	return append(intent.MarkDrain(s, t), stop)
+}
+
+// endAttempt returns the stop of an attempt, and reports whether another one may follow.
+func endAttempt(t *snapshot.Task, why string) (stop intent.Stop, repeats bool) {
+	stop, repeats = intent.StopOf(cause.Interrupted, t), !t.State.Restart.Final() && restart.PolicyOf(t.Task).Allows(false)
+	stop.Tasks[0].State.Job.Interruption = why
+	if !repeats {
+		stop.Tasks[0].State.Restart.End = taskstate.NeverRestarted
+	}
+	return stop, repeats
+}
+
+// fail is the interrupter of a job. It creates the next attempt in the same write if the restart policy allows that.
+func (r *run) fail(s *snapshot.Snapshot, t *snapshot.Task, why string) intent.Stop {
+	stop, repeats := endAttempt(t, why)
+	key := jobrun.KeyOf(s.Service, t.Task)
+	wanted := jobrun.Current(s.Service, t.Task) && !jobrun.Closed(s.Service)
+	if !repeats || !wanted || !r.usable(s, key) {
+		return stop
+	}
+	policy, used := restart.PolicyOf(t.Task), t.Tally()
+	used.Count = max(used.Count, r.Slots[key].Retries)
+	if why == "" { // as in a service, only its own failures spend the budget
+		if used.Exhausted(policy, s.Now) {
+			stop.With.Exhaust(stop.Tasks[0])
+			return stop
+		}
+		used = used.Plus(policy, s.Now)
+	}
+	retry := r.newAttempt(s, key)
+	retry.State.Restart = taskstate.Restart{Used: used, DueAt: s.Now.Add(policy.Delay), FailingSince: task.FailingSince(t.Task)}
+	stop.With.Create = []*snapshot.Draft{retry}
+	return stop
+}
+
+// endedByNode returns how its node has cut a task short, or "" if the task has failed by itself.
+func endedByNode(t *snapshot.Task) string {
+	switch {
+	case t.Status.State == api.TaskStateOrphaned:
+		return "its node was lost, so its result is unknown"
+	case t.Status.State == api.TaskStateShutdown:
+		return "its node has stopped it"
+	case !task.EndedByItself(t.Task):
+		return cmp.Or(t.Status.Err, condition.TextMachineRestarted)
+	}
+	return ""
+}

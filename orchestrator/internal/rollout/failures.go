@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package rollout
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/condition"
+	"satld/internal/model/revision"
+	"satld/internal/model/rolloutstate"
+	"satld/internal/util/loop"
+	"satld/orchestrator/internal/intent"
+	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/internal/specs"
+	"satld/orchestrator/internal/task"
+)
+
+// failOverdue marks new tasks as failed if they missed their start deadline, or their node had to restart them.
+// next is the first deadline that is still ahead.
+func failOverdue(s *snapshot.Snapshot) (intents []intent.Intent, next time.Time) {
+	for _, p := range s.Progress() {
+		if !p.InFlight() {
+			continue
+		}
+		if own := &p.New.State.Rollout; own.FailedIn == s.Rollout.ID && own.FailureReason != "" {
+			continue // it is marked already
+		}
+		why, deadline := whyOverdue(s, p.New)
+		if why == "" {
+			next = loop.Earliest(next, deadline)
+			continue
+		}
+		failed := p.New.Edit()
+		failed.State.Rollout.Fail(s.Rollout.ID)
+		failed.State.Rollout.FailureReason = why
+		intents = append(intents, intent.Update("task does not start", failed))
+	}
+	return intents, next
+}
+
+// whyOverdue returns why a new task counts as failed although it has not ended, or else its deadline.
+func whyOverdue(s *snapshot.Snapshot, t *snapshot.Task) (why string, deadline time.Time) {
+	if t.Unproven() && failedAlone(s, t) {
+		return "it failed while there was no leader, and was restarted by its node", time.Time{}
+	}
+	if keepsFlapping(s, t) {
+		return "it does not stay healthy for the monitor time: " + t.Status.Err, time.Time{}
+	}
+	deadline, limit := t.StartDeadline()
+	if s.Reached(deadline) {
+		return task.Overdue(t.Task, limit), time.Time{}
+	}
+	return "", deadline
+}
+
+// keepsFlapping reports whether a task with the preset is withdrawn long after it should have been proven. Each return
+// to traffic begins its window and its deadline again, so neither would end the rollout.
+func keepsFlapping(s *snapshot.Snapshot, t *snapshot.Task) bool {
+	if !t.Unproven() || t.Reported != snapshot.Withdrawn || !s.HasPreset() {
+		return false
+	}
+	if c := condition.Of(t.Task); !c.Unhealthy() || c.Excused() {
+		return false
+	}
+	due := loop.Later(task.StartedAt(t.Task), s.Stepped).Add(task.StartBound(t.Task)).Add(s.Rollout.Config.Window)
+	return task.Since(t.Task).After(due.Add(task.WithdrawnLimit))
+}
+
+// failures counts the slots of a rollout.
+//
+// For example, 10 replicas have a failure ratio of 0.2. Two failed slots are allowed, and the third takes the failure
+// action. With 2 canaries only those count, so the first failure takes it.
+type failures struct {
+	failed, total int
+	last          *snapshot.Task // the task that failed last
+}
+
+func countFailures(s *snapshot.Snapshot) (count failures) {
+	for _, p := range s.Progress() {
+		if p.Failure == nil {
+			if p.Attempted || p.Unfinished() {
+				count.total++
+			}
+			continue
+		}
+		count.total++
+		count.failed++
+		if count.last == nil || task.Since(p.Failure.Task).After(task.Since(count.last.Task)) {
+			count.last = p.Failure
+		}
+	}
+	if s.Canaries.Holds {
+		count.total = wantedCanaries(s)
+	}
+	return count
+}
+
+// rollsBack reports whether the rollout is rolled back if this slot fails too.
+func rollsBack(s *snapshot.Snapshot, sl *snapshot.Slot) bool {
+	config := s.Rollout.Config
+	if !s.Rollout.Updating() || config.Action != api.UpdateConfig_ROLLBACK {
+		return false
+	}
+	count := countFailures(s)
+	if slices.ContainsFunc(s.Progress(), func(p *snapshot.Progress) bool { return p.Slot == sl && p.Failure == nil }) {
+		count.failed++
+	}
+	return config.Exceeds(count.failed, count.total) && withFallback(s).PreviousSpec != nil
+}
+
+// withFallback returns a copy of the service whose previous spec is the one to return to after a failure.
+func withFallback(s *snapshot.Snapshot) *api.Service {
+	service := s.Service.Copy()
+	if !s.Rollout.IsRollback() {
+		service.PreviousSpec, service.PreviousSpecVersion = specs.Fallback(service, Revisions(s))
+	}
+	return service
+}
+
+// giveUp takes the rollout's failure action. last is the task that failed last.
+func giveUp(s *snapshot.Snapshot, last *snapshot.Task) intent.Write {
+	why := fmt.Sprintf("due to failure or early termination of task %s: %s", last.ID, task.Describe(last.Task))
+	service := withFallback(s)
+	pause := func(why string) intent.Write { return storeState(service, s.Rollout.Enter(rolloutstate.Paused, why)) }
+	switch {
+	case s.Rollout.IsRollback(): // a rollback is never rolled back
+		return storeState(service, s.Rollout.Enter(rolloutstate.RollbackPaused, why))
+	case s.Rollout.Config.Action != api.UpdateConfig_ROLLBACK:
+		return pause(why)
+	case service.PreviousSpec == nil:
+		return pause(why + "; there is no previous spec to roll back to")
+	case condition.Held(last.Task):
+		// Nothing speaks against the new version, and the old one would write to what a backup tool may be copying.
+		return pause(why)
+	case firstCrashWithData(s, last): // its restart policy allows no second attempt
+		return pause(why + "; one crash rolls back no service with data")
+	}
+	service.Spec, service.SpecVersion = *service.PreviousSpec, service.PreviousSpecVersion
+	service.PreviousSpec, service.PreviousSpecVersion = nil, nil
+	CarryReplicaID(s, &service.Spec, true)
+	rollback := rolloutstate.State{Phase: rolloutstate.RollingBack, Trigger: rolloutstate.Automatic, Detail: why, StartedAt: s.Now}
+	write := storeState(service, rollback)
+	write.Revisions = s.Concluding(service, revision.Failed, rollback.Message())
+	return write
+}
