@@ -4,102 +4,97 @@ package orchestrator
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/condition"
 	"satld/internal/model/restart"
-	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
+	"satld/internal/store/storepeek"
+	"satld/orchestrator/internal/cause"
+	"satld/orchestrator/internal/intent"
+	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/internal/specs"
+	"satld/orchestrator/internal/task"
+	"satld/orchestrator/internal/view"
 	"satld/swarmspec"
 )
 
-// reportTime is how long a node that has returned may take to report what has become of its tasks.
-const reportTime = 3 * time.Second
-
-// absencePlanner decides about absent tasks (see liveness.Absent). An order to stop is final once its
+// planAbsences decides about absent tasks (see liveness.Absent). An order to stop is final once its
 // node has it, so such a task gets it only when a successor serves. If its node is back first, it stays instead.
-type absencePlanner struct{ *snapshot }
-
-func (a absencePlanner) plan() (changes []Change, next time.Time) {
-	for _, sl := range a.slots {
-		for _, t := range sl.absent {
-			decided, at := a.decide(sl, t)
-			changes, next = append(changes, decided...), earliest(next, at)
+func planAbsences(s *snapshot.Snapshot) (intents []intent.Intent) {
+	for _, sl := range s.Slots {
+		for _, t := range sl.Absent {
+			decided, next := planAbsence(s, t)
+			intents = append(append(intents, decided...), intent.Wait(next))
 			if len(decided) > 0 {
 				break // the decisions in a slot depend on each other
 			}
 		}
 	}
-	return changes, next
+	return intents
 }
 
-func (a absencePlanner) decide(sl *slot, t *api.Task) (changes []Change, next time.Time) {
-	node, live := a.Nodes[t.NodeID], sl.live()
-	giveUp := func() ([]Change, time.Time) {
-		return []Change{{Reason: forAbsence.String(), Update: []*api.Task{stop(t, a.now)}, Unchanged: live}}, time.Time{}
+func planAbsence(s *snapshot.Snapshot, t *snapshot.Task) (_ []intent.Intent, next time.Time) {
+	giveUp := intent.StopOf(cause.Absence, t)
+	giveUp.With.Unchanged = t.Slot.Live
+	if cannotReturn(s, t) || t.Has(cause.Recalled) && !snapshot.MayResume(t) {
+		return []intent.Intent{giveUp}, time.Time{}
 	}
-	if a.cannotReturn(sl, t) || recalled(t) && !a.isLastResort(t) {
-		return giveUp()
-	}
-	if isDown(node) || recalled(t) {
+	if view.IsDown(t.Node) || t.Has(cause.Recalled) {
 		return nil, time.Time{} // it may still serve
 	}
 	// Its node is back.
-	successors := slices.DeleteFunc(slices.Clone(live), func(o *api.Task) bool { return !a.alike(o, t) && !a.wouldShareData(o, t) })
-	started := best(successors) >= fitStarting
-	if started && fitness(t) < best(successors) {
-		return giveUp()
+	successors := t.Slot.Live.Only(func(o *snapshot.Task) bool { return alike(o, t) || wouldShareData(o, t) })
+	started := successors.Best() >= snapshot.Starting
+	if started && t.Reported < successors.Best() {
+		return []intent.Intent{giveUp}, time.Time{}
 	}
-	wait := swarmspec.Time(node.Meta.UpdatedAt).Add(reportTime).Sub(a.now)
-	reportIsDue := wait > 0 && wait <= reportTime
+	wait := swarmspec.Time(t.Node.Meta.UpdatedAt).Add(snapshot.ReportTime).Sub(s.Now)
+	reportIsDue := wait > 0 && wait <= snapshot.ReportTime
 	if started && reportIsDue {
 		// If the machine has restarted, the task is dead, and the successor's start must not be wasted.
-		return nil, a.now.Add(wait)
+		return nil, s.Now.Add(wait)
 	}
-	return a.reinstate(sl, t, successors), time.Time{}
+	return reinstate(t, successors), time.Time{}
 }
 
 // cannotReturn reports whether an absent task has lost its slot, whatever becomes of its node.
-func (a absencePlanner) cannotReturn(sl *slot, t *api.Task) bool {
-	gone := a.Nodes[t.NodeID] == nil || ended(t)
-	if gone || a.volumeLost(t) {
+func cannotReturn(s *snapshot.Snapshot, t *snapshot.Task) bool {
+	if t.Node == nil || t.Role == snapshot.Ended || t.Has(cause.VolumeLost) {
 		return true
 	}
-	replaced := slices.ContainsFunc(sl.live(), func(o *api.Task) bool { return a.succeeds(sl, o, t) })
-	return replaced || volumeTakenOver(sl, t)
+	doesItsWork := func(o *snapshot.Task) bool {
+		proven, _ := intent.Replace{Cause: cause.Absence, Slot: t.Slot, Old: snapshot.List{t}, Next: o}.Proven(s)
+		onlyCanary := o.IsCanary() && !t.IsCanary()
+		olderSpec := o.Outdated && !t.Outdated
+		return proven && !onlyCanary && !olderSpec
+	}
+	return t.Slot.Live.Any(doesItsWork) || volumeTakenOver(t)
 }
 
-// alike reports whether two tasks play the same part in their slot.
-func (a absencePlanner) alike(o, t *api.Task) bool {
-	return a.isCanary(o) == a.isCanary(t) && a.isOutdated(o) == a.outdated[t.ID]
+// alike reports whether a task plays the same part in its slot as an absent one.
+func alike(o, t *snapshot.Task) bool {
+	return o.IsCanary() == t.IsCanary() && o.HasOlderSpec() == t.Outdated
 }
 
 // wouldShareData reports whether a task of another spec may start on an absent task's data as soon as it gets the
 // node. That permission cannot be taken back, and the rollout may have to wait before it stops the old task.
-func (a absencePlanner) wouldShareData(o, t *api.Task) bool {
+func wouldShareData(o, t *snapshot.Task) bool {
 	released := o.DesiredState == api.TaskStateRunning && o.Status.State < api.TaskStateAssigned
-	follows := o.NodeID == "" && traits.OfTask(t).Pinned() // it learns of a directory only when it is allocated
-	sameData := volumeBusy(o, t) || follows
-	return released && sameData && !a.rollout.config.startFirst
-}
-
-// succeeds reports whether a live task does the work of an absent one.
-func (a absencePlanner) succeeds(sl *slot, o, t *api.Task) bool {
-	current, _ := replacement{a.snapshot, sl, forAbsence, t, o}.step()
-	if current != stepStop {
-		return false
-	}
-	onlyCanary := a.isCanary(o) && !a.isCanary(t)
-	olderSpec := a.outdated[o.ID] && !a.outdated[t.ID]
-	return !onlyCanary && !olderSpec
+	follows := o.NodeID == "" && traits.OfTask(t.Task).Pinned() // it learns of a directory only when it is allocated
+	sameData := snapshot.SharesData(o, t) || follows
+	return released && sameData && !t.Overlaps(cause.Update)
 }
 
 // volumeTakenOver reports whether a later task may have written to a volume that an absent one has open.
-func volumeTakenOver(sl *slot, t *api.Task) bool {
-	return traits.OfTask(t).Roams() && slices.ContainsFunc(sl.tasks, func(o *api.Task) bool {
-		laterElsewhere := newestFirst(o, t) < 0 && o.NodeID != t.NodeID
+func volumeTakenOver(t *snapshot.Task) bool {
+	return traits.OfTask(t.Task).Roams() && t.Slot.Tasks.Any(func(o *snapshot.Task) bool {
+		laterElsewhere := snapshot.NewestFirst(o, t) < 0 && o.NodeID != t.NodeID
 		mayHaveRun := o.DesiredState >= api.TaskStateRunning && o.Status.State >= api.TaskStateAssigned
 		return laterElsewhere && mayHaveRun
 	})
@@ -107,59 +102,73 @@ func volumeTakenOver(sl *slot, t *api.Task) bool {
 
 // reinstate gives an absent task its slot back. It removes all successors, because the newest task of
 // a slot has its restart budget, and counts their failures.
-func (a absencePlanner) reinstate(sl *slot, t *api.Task, successors []*api.Task) []Change {
-	const reason = "task's node is back"
-	back := taskstate.With(t, func(state *taskstate.State) { state.Absent = false })
-	changes := []Change{{Reason: reason, Update: []*api.Task{back}}}
-	for _, o := range sl.tasks {
-		stoppedLater := toldToStop(o) && newestFirst(o, t) < 0
-		switch {
-		case slices.Contains(successors, o):
-			changes[0].Update = append(changes[0].Update, remove(o, a.now))
-		case stoppedLater && a.alike(o, t):
-			changes = append(changes, Change{Reason: reason, Update: []*api.Task{remove(o, a.now)}})
-		default:
-			continue
+func reinstate(t *snapshot.Task, successors snapshot.List) []intent.Intent {
+	back, stop := t.Edit(), intent.RemovalOf(cause.NodeReturned, successors...)
+	back.State.Absent, stop.With.Update = false, []*snapshot.Draft{back}
+	intents := []intent.Intent{stop}
+	for _, o := range t.Slot.Tasks {
+		stoppedSuccessor := task.ToldToStop(o.Task) && snapshot.NewestFirst(o, t) < 0 && alike(o, t)
+		if stoppedSuccessor {
+			intents = append(intents, intent.RemovalOf(cause.NodeReturned, o))
 		}
-		a.takeBudget(back, o)
+		if stoppedSuccessor || slices.Contains(successors, o) {
+			takeBudget(back, o)
+		}
 	}
-	return changes
+	return intents
 }
 
 // takeBudget gives a task what its successor has used of the budget, which may be that of a later spec version.
-func (a absencePlanner) takeBudget(t, successor *api.Task) {
-	version := a.specVersionOf(successor)
-	bothCurrent := !a.outdated[t.ID] && sameVersion(version, a.Service.SpecVersion)
-	if bothCurrent && !sameVersion(version, a.specVersionOf(t)) {
+func takeBudget(t *snapshot.Draft, successor *snapshot.Task) {
+	own, later := &t.State.Restart.Used, successor.Tally()
+	if !specs.SameVersion(successor.Version(), specs.VersionOf(t.Task, &t.State)) {
+		if t.Base.Outdated || !successor.HasCurrentVersion() {
+			return
+		}
 		// A new spec starts with a full budget.
-		taskstate.Update(t, func(state *taskstate.State) {
-			state.Origin.SpecVersion = version
-			state.Restart.Used = restart.Tally{}
-		})
+		t.State.Origin.SpecVersion, *own = successor.Version(), restart.Tally{}
 	}
-	used := a.tallyOf(successor)
-	if used.Count > a.tallyOf(t).Count && sameVersion(version, a.specVersionOf(t)) {
-		taskstate.Update(t, func(state *taskstate.State) { state.Restart.Used = overlay(state.Restart.Used, used) })
+	if later.Count <= own.And(condition.Of(t.Task).Restarts).Count {
+		return
 	}
-}
-
-// overlay returns a later tally, with the back-off and the times of an earlier one where it has none.
-func overlay(earlier, later restart.Tally) restart.Tally {
-	later.InRow = cmp.Or(later.InRow, earlier.InRow)
+	later.InRow = cmp.Or(later.InRow, own.InRow)
 	if len(later.Times) == 0 {
-		later.Times = earlier.Times
+		later.Times = own.Times
 	}
-	return later
+	*own = later
 }
 
-// vacate returns a copy of a task that gives up its slot. It is told to stop, unless its node is only silent.
-func (s *snapshot) vacate(t *api.Task) *api.Task {
-	mayRun := occupies(t) && t.DesiredState == api.TaskStateRunning
-	onlySilent := isDown(s.Nodes[t.NodeID]) && !s.volumeLost(t)
-	if mayRun && onlySilent {
-		return taskstate.With(t, func(state *taskstate.State) { state.Absent = true })
+// Recall returns new values for the tasks of a Down node whose orders to stop are taken back, because their services
+// have lost all other tasks since. They must be stored when the node returns, and before it gets its orders.
+//
+// A recalled task is absent, and never gets its slot back: Plan repeats the order as soon as it can.
+func Recall(tx store.ReadTx, nodeID string, now time.Time) (tasks []*api.Task) {
+	defer func() { judgeRecall(tx, nodeID, now, tasks) }()
+	wasReplaced := func(t *api.Task) bool {
+		return t.NodeID == nodeID && t.DesiredState == api.TaskStateShutdown && condition.Serving(t)
 	}
-	return stop(t, s.now)
+	for _, serviceID := range servicesOf(slices.DeleteFunc(storepeek.TasksOn(tx, nodeID), func(t *api.Task) bool { return !wasReplaced(t) })) {
+		v := view.Of(tx, serviceID, "")
+		if v.Service == nil || v.Service.Spec.GetReplicated() == nil {
+			continue
+		}
+		for _, t := range snapshot.New(v, now).Tasks {
+			if wasReplaced(t.Task) && snapshot.MayResume(t) {
+				back := t.Edit()
+				back.DesiredState, back.State.Absent, back.State.Stop.OrderedAt = api.TaskStateRunning, true, now
+				tasks = append(tasks, back.Encode())
+			}
+		}
+	}
+	return tasks
 }
 
-func isDown(n *api.Node) bool { return n != nil && n.Status.State == api.NodeStatus_DOWN }
+// servicesOf returns the IDs of the services of some tasks. Network attachments have none.
+func servicesOf(tasks []*api.Task) []string {
+	ids := map[string]bool{}
+	for _, t := range tasks {
+		ids[t.ServiceID] = true
+	}
+	delete(ids, "")
+	return slices.Sorted(maps.Keys(ids))
+}

@@ -25,7 +25,7 @@ func TestReturningTaskKeepsItsDataToItself(t *testing.T) {
 		next.ID, next.Spec, next.DesiredState = "next", v.Service.Spec.Task, desired
 		v.Tasks = []*api.Task{old, next}
 
-		changes, _ := absencePlanner{newSnapshot(v, epoch)}.plan()
+		changes, _ := planWith(planAbsences, v)
 		if len(changes) != 1 || slices.ContainsFunc(changes[0].Update, toldToStop) != removed {
 			t.Errorf("successor in desired state %v: %v, want its removal: %t", desired, changes, removed)
 		}

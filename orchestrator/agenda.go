@@ -15,6 +15,8 @@ import (
 	"satld/internal/store/limits"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/loop"
+	"satld/orchestrator/internal/specs"
+	"satld/orchestrator/internal/task"
 )
 
 // A look reads a whole service, and each task causes several events on its way to RUNNING. So looks after
@@ -44,7 +46,7 @@ func (n *news) note(event events.Event) {
 	if n.services == nil {
 		n.services, n.nodes, n.untidy = map[string]bool{}, map[string]bool{}, map[string]bool{}
 	}
-	task := func(t *api.Task, routine bool) {
+	concern := func(t *api.Task, routine bool) {
 		n.services[t.ServiceID] = n.services[t.ServiceID] || !routine && t.DesiredState != api.TaskStateRemove
 	}
 	switch e := event.(type) {
@@ -55,15 +57,15 @@ func (n *news) note(event events.Event) {
 	case api.EventDeleteService:
 		n.services[e.Service.ID] = true
 	case api.EventCreateTask:
-		task(e.Task, true)
+		concern(e.Task, true)
 		n.created += limits.Stored(e.Task)
 	case api.EventUpdateTask:
-		task(e.Task, e.OldTask != nil && !ended(e.Task) && (e.OldTask.Status.State < api.TaskStateRunning || repeats(e.OldTask, e.Task)))
-		if toldToStop(e.Task) && inert(e.Task) {
+		concern(e.Task, e.OldTask != nil && !task.Ended(e.Task) && (e.OldTask.Status.State < api.TaskStateRunning || repeats(e.OldTask, e.Task)))
+		if task.ToldToStop(e.Task) && task.Inert(e.Task) {
 			n.untidy[e.Task.ServiceID] = true
 		}
 	case api.EventDeleteTask:
-		task(e.Task, ended(e.Task) && e.Task.DesiredState > api.TaskStateRunning)
+		concern(e.Task, task.Ended(e.Task) && e.Task.DesiredState > api.TaskStateRunning)
 	case api.EventCreateNode:
 		n.nodes[e.Node.ID] = true
 	case api.EventUpdateNode:
@@ -79,7 +81,7 @@ func repeats(old, t *api.Task) bool {
 }
 
 // concerned returns n.services with those that the changed nodes concern: global services, and those
-// with a task there. For others, see View.dependsOnOthers.
+// with a task there. For others, see view.DependsOnOthers.
 func (n *news) concerned(s *store.MemoryStore) map[string]bool {
 	if len(n.nodes) == 0 {
 		return n.services
@@ -91,7 +93,7 @@ func (n *news) concerned(s *store.MemoryStore) map[string]bool {
 			}
 		}
 		for service := range storepeek.EachService(tx) {
-			if perNode(service) {
+			if specs.PerNode(service) {
 				n.services[service.ID] = true
 			}
 		}
@@ -138,7 +140,7 @@ func (a *agenda) add(n news, s *store.MemoryStore, now time.Time) {
 // charge accounts for a look that found nothing to do.
 func (a *agenda) charge(v View, now time.Time) {
 	cost := time.Duration(max(len(v.Tasks), len(v.Nodes))) * routineCost
-	a.routine = earliest(loop.Later(a.routine, now.Add(-routineCredit)).Add(cost), now.Add(maxRoutineWait))
+	a.routine = loop.Earliest(loop.Later(a.routine, now.Add(-routineCredit)).Add(cost), now.Add(maxRoutineWait))
 }
 
 // schedule schedules a look at a service, unless an earlier one is scheduled.
@@ -169,7 +171,7 @@ func (a *agenda) first(now time.Time) time.Time {
 	if len(a.fresh) > 0 {
 		return now
 	}
-	at := earliest(a.full, a.tidy)
+	at := loop.Earliest(a.full, a.tidy)
 	for _, t := range a.services {
 		if t.Before(at) {
 			at = t

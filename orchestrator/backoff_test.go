@@ -7,10 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/model/restart"
-
 	"github.com/moby/swarmkit/v2/api"
+
 	"satld/internal/model/facts"
+	"satld/internal/model/restart"
+	"satld/orchestrator/internal/snapshot"
 )
 
 // labels returns a change that sets labels of the service, given as names and values.
@@ -70,7 +71,7 @@ func TestBackoffSpreadsTasks(t *testing.T) {
 	p := restart.Policy{Delay: time.Second, Backoff: Backoff{Max: 100 * time.Second}}
 	fifths := map[time.Duration]int{}
 	for range 1000 {
-		id := (&snapshot{}).taskOf(&api.Service{}, slotKey{}).ID
+		id := snapshot.New(View{Service: serviceOf(1)}, epoch).NewTask(snapshot.Key{}).ID
 		fifths[(p.Backoff.Max-p.DelayAfter(id, 1<<63))/(5*time.Second)]++
 	}
 	for fifth := range time.Duration(5) {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/orchestrator/internal/view"
 )
 
 // perNode returns how many serving tasks each node has: "n1:3 n2:3".
@@ -138,7 +140,7 @@ func TestFailingTasksAreNoLoad(t *testing.T) {
 	for _, task := range tasks {
 		setLabel(task, LabelFailing, formatTime(epoch))
 	}
-	if load := balanceOf(slices.Values(tasks)).load; load["n1"] != 0 || load["n2"] != 1 {
+	if load := view.BalanceOf(slices.Values(tasks)).Load; load["n1"] != 0 || load["n2"] != 1 {
 		t.Errorf("load %v, want only the task that has recovered", load)
 	}
 }

@@ -6,32 +6,74 @@ import (
 	"slices"
 	"time"
 
-	"github.com/moby/swarmkit/v2/api"
-
-	"satld/internal/model/restart"
 	"satld/internal/model/taskstate"
+	"satld/orchestrator/internal/intent"
+	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/internal/task"
 )
 
-// clockPlanner moves timestamps that lie in the future back to now. They were
+// planClock moves timestamps that lie in the future back to now. They were
 // written before the clock was set back, or by a leader whose clock was ahead.
 // Waiting for the clock to catch up could take hours, and a task whose
 // timestamp is newer than its successors' would be mistaken for the last of its
 // slot. The order of the tasks in a slot is kept.
-type clockPlanner struct{ *snapshot }
-
-func (c clockPlanner) plan() (changes []Change, next time.Time) {
-	for _, sl := range c.slots {
-		var back []*api.Task
-		for i, t := range slices.Concat(sl.standIns, sl.tasks, sl.gone) {
-			if c.ahead(t) { // checked first, because copying every task in every pass is expensive
-				back = append(back, atMostNow(t, c.now, i))
+func planClock(s *snapshot.Snapshot) (intents []intent.Intent) {
+	for _, sl := range s.Slots {
+		var back []*snapshot.Draft
+		for i, t := range slices.Concat(sl.StandIns, sl.Tasks, sl.Gone) {
+			if isAhead(t, s.Now) {
+				back = append(back, atMostNow(t, s.Now, i))
 			}
 		}
 		if len(back) > 0 {
-			changes = append(changes, Change{Reason: "clock was set back", Update: back})
+			intents = append(intents, intent.Update("clock was set back", back...))
 		}
 	}
-	return changes, time.Time{}
+	return intents
+}
+
+// limitStarts returns the times in a task's state from which time limits count.
+func limitStarts(state *taskstate.State) [5]*time.Time {
+	return [...]*time.Time{&state.Stop.OrderedAt, &state.Stop.GrantedAt, &state.Drain.Since, &state.Drain.StandInFailedAt, &state.Job.RunBeganAt}
+}
+
+// isAhead reports whether any relevant timestamp of a task lies in the future.
+func isAhead(t *snapshot.Task, now time.Time) bool {
+	if task.CreatedAt(t.Task).After(now) || task.Since(t.Task).After(now) {
+		return true
+	}
+	for _, at := range limitStarts(t.State) {
+		if at.After(now) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(t.State.Restart.Used.Times, now.Before)
+}
+
+// atMostNow returns a task, the nth newest of its slot, with timestamps that do not lie in the future.
+func atMostNow(t *snapshot.Task, now time.Time, nth int) *snapshot.Draft {
+	d := t.Edit()
+	for _, at := range limitStarts(&d.State) {
+		*at = atMost(*at, now)
+	}
+	d.State.Restart.Used.Times = nil
+	for _, at := range t.State.Restart.Used.Times {
+		d.State.Restart.Used.Times = append(d.State.Restart.Used.Times, atMost(at, now))
+	}
+	if task.CreatedAt(t.Task).After(now) {
+		d.Meta.CreatedAt = task.Timestamp(now.Add(-time.Duration(nth)))
+	}
+	if task.Since(t.Task).After(now) {
+		d.Status.AppliedAt = task.Timestamp(now) // used unless the node's own timestamp is older
+	}
+	return d
+}
+
+func atMost(at, limit time.Time) time.Time {
+	if at.After(limit) {
+		return limit
+	}
+	return at
 }
 
 // minStep is the smallest step of the clock that restarts time limits. Some hypervisors make small
@@ -54,70 +96,4 @@ func (d *stepDetector) observe(wall time.Time, elapsed time.Duration) time.Time 
 	}
 	d.offset = offset
 	return d.last
-}
-
-// limitStarts returns the times in a task's state from which time limits count.
-func limitStarts(state *taskstate.State) [5]*time.Time {
-	return [...]*time.Time{&state.Stop.OrderedAt, &state.Stop.GrantedAt, &state.Drain.Since, &state.Drain.StandInFailedAt, &state.Job.RunBeganAt}
-}
-
-// ahead reports whether any relevant timestamp of a task lies in the future.
-func (c clockPlanner) ahead(t *api.Task) bool {
-	if createdAt(t).After(c.now) || since(t).After(c.now) {
-		return true
-	}
-	state := c.stateOf(t)
-	for _, at := range limitStarts(state) {
-		if at.After(c.now) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(state.Restart.Used.Times, c.now.Before)
-}
-
-// atMostNow returns a copy of a task, the nth newest of its slot, whose
-// timestamps do not lie in the future.
-func atMostNow(t *api.Task, now time.Time, nth int) *api.Task {
-	out := taskstate.With(t, func(state *taskstate.State) {
-		for _, at := range limitStarts(state) {
-			if at.After(now) {
-				*at = now
-			}
-		}
-		for i, at := range state.Restart.Used.Times {
-			if at.After(now) {
-				state.Restart.Used.Times[i] = now
-			}
-		}
-	})
-	if createdAt(t).After(now) {
-		out.Meta.CreatedAt = timestamp(now.Add(-time.Duration(nth)))
-	}
-	if since(t).After(now) {
-		out.Status.AppliedAt = timestamp(now) // used unless the node's own timestamp is older
-	}
-	return out
-}
-
-// dueAt returns when a waiting task should start; zero means at once. It ignores
-// a time that is further away than any restart delay: that was written before
-// the clock was set back, or by a leader whose clock was ahead.
-func (states taskStates) dueAt(t *api.Task, now time.Time) time.Time {
-	due, policy := states.stateOf(t).Restart.DueAt, restart.PolicyOf(t)
-	latest := now.Add(max(policy.Delay, policy.Backoff.Max))
-	if due.Add(-clockSkew).After(latest) {
-		return time.Time{}
-	}
-	return due
-}
-
-// reached reports whether a time has come. Zero stands for no time at all.
-func reached(at, now time.Time) bool { return !at.IsZero() && !at.After(now) }
-
-// earliest returns the earlier of two times. Zero stands for no time at all.
-func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
 }

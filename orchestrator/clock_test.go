@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/orchestrator/internal/snapshot"
 	"satld/swarmspec"
 )
 
@@ -130,7 +131,7 @@ func TestTimesInTheFuture(t *testing.T) {
 		v.Tasks = append(v.Tasks, x)
 	}
 	order := func() (ids []string) {
-		for _, x := range newSnapshot(v, epoch).slots[0].tasks {
+		for _, x := range snapshot.New(v, epoch).Slots[0].Tasks {
 			ids = append(ids, x.ID)
 		}
 		return ids
@@ -140,13 +141,13 @@ func TestTimesInTheFuture(t *testing.T) {
 	if len(changes) != 1 || len(changes[0].Update) != 3 || len(changes[0].Create) != 0 {
 		t.Fatalf("planned %+v, want one change that updates three tasks", changes)
 	}
-	v = v.with(changes[0])
+	v = applied(v, changes[0])
 	if after := fmt.Sprint(order()); after != before {
 		t.Errorf("the order is %s, was %s", after, before)
 	}
 	for _, x := range v.Tasks {
 		created := epoch.Sub(createdAt(x))
-		if created < 0 || created > 2 || !since(x).Equal(epoch) || label(x, LabelGranted) != formatTime(epoch) || label(x, LabelStopped) != formatTime(epoch) ||
+		if created < 0 || created > 2 || !Since(x).Equal(epoch) || label(x, LabelGranted) != formatTime(epoch) || label(x, LabelStopped) != formatTime(epoch) ||
 			label(x, LabelTimes) != formatTimes([]time.Time{epoch.Add(-time.Second), epoch}) {
 			t.Errorf("%s: a time is still in the future; created %v ago: %+v", x.ID, created, x)
 		}

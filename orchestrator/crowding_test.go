@@ -11,6 +11,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/taskstate"
+	"satld/orchestrator/internal/placement"
+	"satld/orchestrator/internal/rollout"
+	"satld/orchestrator/internal/snapshot"
 )
 
 // rolloutView returns a stop-first update of all tasks but the first, which is old.
@@ -19,7 +22,7 @@ func rolloutView(state api.UpdateStatus_UpdateState, tasks ...*api.Task) View {
 	service.UpdateStatus = &api.UpdateStatus{State: state, StartedAt: timestamp(epoch)}
 	withOlderSpec(tasks[0])
 	for _, t := range tasks[1:] {
-		setLabel(t, LabelRollout, string(rolloutOf(service).id))
+		setLabel(t, LabelRollout, rolloutID(service))
 	}
 	return View{Service: service, Tasks: tasks, Nodes: upNodes("n1", "n2")}
 }
@@ -73,11 +76,11 @@ func TestUnreportedStartIsSpared(t *testing.T) {
 	v.Service.Spec.Update.Parallelism = 1
 	node := v.Nodes["n1"]
 	node.Status.State, node.Meta.UpdatedAt = api.NodeStatus_UNKNOWN, timestamp(epoch)
-	if plansStop(v, epoch.Add(reportTime), old) {
+	if plansStop(v, epoch.Add(snapshot.ReportTime), old) {
 		t.Error("it stops before its node has found the leader")
 	}
 	node.Status.State = api.NodeStatus_READY
-	if plansStop(v, epoch, old) || !plansStop(v, epoch.Add(reportTime), old) {
+	if plansStop(v, epoch, old) || !plansStop(v, epoch.Add(snapshot.ReportTime), old) {
 		t.Error("it must stop once its node has had the time to report, and not before")
 	}
 }
@@ -95,8 +98,8 @@ func TestEvictionNeedsTheObstructingTask(t *testing.T) {
 		old := taskAt(3, "", api.TaskStatePending, time.Minute)
 		refuse(old, taskstate.NodeLimitReached)
 		withOlderSpec(old)
-		s := newSnapshot(View{Service: service, Tasks: []*api.Task{holder, fresh, old}, Nodes: nodes}, epoch)
-		if got := (crowdingPlanner{s}).displacingOld(); len(got) != want {
+		v := View{Service: service, Tasks: []*api.Task{holder, fresh, old}, Nodes: nodes}
+		if got, _ := planWith(rollout.PlanEvictions, v); len(got) != want {
 			t.Errorf("node %v: %d tasks are evicted, want %d", state, len(got), want)
 		}
 	}
@@ -105,8 +108,8 @@ func TestEvictionNeedsTheObstructingTask(t *testing.T) {
 func TestHeadStartAfterEvictionWithoutNode(t *testing.T) {
 	evicted := stop(taskAt(1, "", api.TaskStateNew, 0), epoch)
 	setLabel(evicted, labelEvicted, "true")
-	s := newSnapshot(View{Service: serviceOf(1), Tasks: []*api.Task{evicted}}, epoch)
-	if got, want := s.headStartEnd(), epoch.Add(headStart); !got.Equal(want) {
+	_, got := planWith(rollout.PlanEvictions, rolloutView(api.UpdateStatus_UPDATING, evicted))
+	if want := epoch.Add(2 * placement.Period); !got.Equal(want) {
 		t.Errorf("the head start ends at %v, want %v", got, want)
 	}
 }

@@ -3,7 +3,6 @@
 package orchestrator
 
 import (
-	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -11,6 +10,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/datapath"
+	"satld/orchestrator/internal/intent"
+	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/internal/view"
 )
 
 // besideCut returns a service with a task on each of some nodes, the oldest first. Node n3 reaches neither n1 nor n2.
@@ -33,12 +35,12 @@ func TestScaleDownLeavesReachableTasks(t *testing.T) {
 	for _, c := range []struct {
 		replicas uint64
 		nodes    []string
-		removed  []slotKey
+		removed  []uint64
 	}{
-		{2, []string{"n1", "n2", "n3"}, []slotKey{{number: 2}}},
-		{1, []string{"n3", "n1", "n2"}, []slotKey{{number: 1}, {number: 3}}},
+		{2, []string{"n1", "n2", "n3"}, []uint64{2}},
+		{1, []string{"n3", "n1", "n2"}, []uint64{1, 3}},
 	} {
-		got := slices.SortedFunc(maps.Keys(newSnapshot(besideCut(t, c.replicas, c.nodes...), epoch).surplus), slotKey.compare)
+		got := surplusOf(besideCut(t, c.replicas, c.nodes...))
 		if !slices.Equal(got, c.removed) {
 			t.Errorf("tasks on %v, scaled to %d: removed %v, want %v", c.nodes, c.replicas, got, c.removed)
 		}
@@ -59,7 +61,9 @@ func TestScaleDownAwaitsRepair(t *testing.T) {
 		v := besideCut(t, 1, "n1", "n2", "n3", "n3")
 		v.Service.Meta.UpdatedAt = timestamp(epoch)
 		c.change(v)
-		changes, next := replicaPlanner{newSnapshot(v, epoch)}.plan()
+		s := snapshot.New(v, epoch)
+		result := intent.Execute(s, planReplicas(s)...)
+		changes, next := result.Changes, result.Next
 		if waits := c.removed < 3; len(changes) != c.removed || next.IsZero() == waits {
 			t.Errorf("%s: %d tasks are removed, want %d; the next look is at %v", name, len(changes), c.removed, next)
 		}
@@ -69,9 +73,9 @@ func TestScaleDownAwaitsRepair(t *testing.T) {
 func TestRebalanceStrandsNoNode(t *testing.T) {
 	for idle, moves := range map[string]int{"n2": 1, "n3": 0} {
 		v := besideCut(t, 1, "n1")
-		v.Balance = &balance{load: map[string]int{"n1": 5, "n2": 5, "n3": 5}}
-		v.Balance.load[idle] = 0
-		if changes, _ := (balancePlanner{newSnapshot(v, epoch)}).begin(); len(changes) != moves {
+		v.Balance = &view.Balance{Load: map[string]int{"n1": 5, "n2": 5, "n3": 5}}
+		v.Balance.Load[idle] = 0
+		if changes, _ := planWith(planMoves, v); len(changes) != moves {
 			t.Errorf("%s is idle: %d moves, want %d", idle, len(changes), moves)
 		}
 	}

@@ -10,262 +10,200 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/restart"
-	"satld/internal/model/taskstate"
+	"satld/internal/util/loop"
+	"satld/orchestrator/internal/cause"
+	"satld/orchestrator/internal/guard"
+	"satld/orchestrator/internal/intent"
+	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/internal/task"
+	"satld/orchestrator/internal/view"
+	"satld/swarmspec"
 )
 
-// drainPlanner moves tasks away from draining nodes, as many at a time as the service's update
-// parallelism allows. Each gets a stand-in with the same spec on another node. Restarts and
-// rollouts do not see a stand-in until it takes over, which restartPlanner also lets it do if
-// the old task ends, loses its node or reaches the deadline.
-type drainPlanner struct{ *snapshot }
+// The planners of this file move tasks away from nodes that are drained or shut down. Each task gets a stand-in with the same
+// spec on another node. Restarts and rollouts do not see a stand-in until it takes over, which it also does if the old
+// task ends or loses its node. Traffic ignores a node's availability: a task serves until it is stopped.
 
-func (d drainPlanner) plan() (changes []Change, next time.Time) {
-	if changes, next = d.mark(); len(changes) > 0 {
-		return changes, time.Time{}
-	}
-	changes, proof := d.advance()
-	if len(d.allowedStops(changes)) > 0 {
-		return changes, time.Time{}
-	}
-	changes, retry := d.begin()
-	if len(changes) > 0 {
-		return changes, time.Time{}
-	}
-	changes, unplaced := d.markStaying()
-	return changes, earliest(earliest(next, unplaced), earliest(proof, retry))
+// LabelDrainDeadline is the node label that limits how long tasks keep running once the node is drained.
+const LabelDrainDeadline = view.LabelDrainDeadline
+
+// DefaultDrainDeadline applies to nodes without LabelDrainDeadline.
+const DefaultDrainDeadline = view.DefaultDrainDeadline
+
+// DrainDeadline returns the deadline of a node with these labels. For an invalid label it returns the default and an error.
+func DrainDeadline(labels map[string]string) (time.Duration, error) {
+	return view.DrainDeadline(labels)
 }
 
-// mark records on tasks when their drain began. next is the first deadline.
-func (d drainPlanner) mark() (changes []Change, next time.Time) {
-	for _, sl := range d.slots {
-		for _, t := range sl.live() {
-			marked := !d.stateOf(t).Drain.Since.IsZero()
-			lingers := d.mayLinger(t)
-			switch {
-			case lingers && marked:
-				next = earliest(next, d.drainEnd(t, d.now))
-			case lingers:
-				changes = append(changes, markDraining(t, d.now))
-			case marked && !draining(d.Nodes[t.NodeID]):
-				changes = append(changes, unmarkDraining(t))
-			}
+// planDrainMarks records on tasks when their drain began. At its deadline, they count as lost.
+func planDrainMarks(s *snapshot.Snapshot) (intents []intent.Intent) {
+	for t := range s.Live() {
+		if t.MayLinger() {
+			intents = append(append(intents, intent.MarkDrain(s, t)...), intent.Wait(t.DrainEnd()))
+		} else if !t.Has(cause.Drain) {
+			intents = append(intents, intent.MarkDrain(s, t)...)
 		}
 	}
-	return changes, next
+	return intents
 }
 
-// wantsStandIn reports whether the drain has to move a task.
-func (d drainPlanner) wantsStandIn(sl *slot, t *api.Task) bool {
-	if !d.lingers(t) || d.surplus[sl.key] || d.mustFinish(t) || d.keepsHeld(t) {
-		return false
+// planStandIns continues the replacements that have a stand-in, and removes those that are not needed any more.
+func planStandIns(s *snapshot.Snapshot) (intents []intent.Intent) {
+	turns := s.Updates.AtATime()
+	for _, sl := range s.Slots {
+		if len(sl.Live) > 0 && !sl.Live.Runs() {
+			turns-- // that slot is down already
+		}
 	}
-	if !canMove(d.Service, t, d.Nodes) {
-		return false
-	}
-	cannotWait := d.shutsDown(t) && d.mayOverlap(t, forShutdown) // not even for a rollback
-	return cannotWait || restartPlanner(d).mayHaveSuccessor(sl, t)
-}
-
-// leaving returns the replacement of a task on a draining node. standIn may be nil.
-func (d drainPlanner) leaving(sl *slot, old, standIn *api.Task) replacement {
-	if d.shutsDown(old) {
-		return replacement{d.snapshot, sl, forShutdown, old, standIn}
-	}
-	return replacement{d.snapshot, sl, forDrain, old, standIn}
-}
-
-// advance lets stand-ins take over, and removes those that failed or are not needed any more.
-// next is when another one may take over.
-func (d drainPlanner) advance() (changes []Change, next time.Time) {
-	room := d.updateConfig().parallelism - d.slotsDown() // for tasks that stop before their stand-ins start
-	for _, sl := range d.slots {
-		for _, t := range sl.standIns {
-			old := sl.replacedBy(t)
-			if reliefPlanner(d).awaitsRelief(sl, old) {
+	for _, sl := range s.Slots {
+		for _, t := range sl.StandIns {
+			old := sl.ReplacedBy(t)
+			if awaitsRelief(s, old) {
 				continue // it takes over when the old task ends
 			}
-			if !d.needsStandIn(sl, old, t) {
-				changes = append(changes, Change{Reason: "stand-in is not needed", Update: []*api.Task{remove(t, d.now)}})
+			if !needsStandIn(s, old, t) {
+				intents = append(intents, intent.RemovalOf(cause.Unneeded, t))
 				continue
 			}
-			current, at := d.leaving(sl, old, t).step()
-			next = earliest(next, at)
-			hasTurn := room > 0 && !d.shutsDown(old) // a node that shuts down has its own order
-			switch {
-			case current == stepFailed, d.keepsSlotEmpty(t):
-				changes = append(changes, d.fail(sl, old, t))
-			case current == stepStop:
-				changes = append(changes, d.takeOver(sl, old))
-			case current == stepStopFirst && hasTurn && !d.mustStay(old):
-				room--
-				changes = append(changes, d.takeOver(sl, old))
-			}
+			r := leaving(old)
+			r.Next, r.Turns = t, &turns
+			intents = append(intents, r)
 		}
 	}
-	return changes, next
+	return intents
 }
 
 // needsStandIn reports whether a task, which may be nil, still needs a stand-in like the one that it has.
-func (d drainPlanner) needsStandIn(sl *slot, old, standIn *api.Task) bool {
-	if old == nil || !d.wantsStandIn(sl, old) {
+func needsStandIn(s *snapshot.Snapshot, old, standIn *snapshot.Task) bool {
+	if old == nil || !mustMove(s, old) {
 		return false
 	}
 	startsAtOnce := standIn.DesiredState == api.TaskStateRunning
-	return startsAtOnce == d.leaving(sl, old, standIn).overlaps()
+	return startsAtOnce == old.Overlaps(leaving(old).Cause)
 }
 
-// slotsDown counts the slots that should have a running task and have none.
-func (d drainPlanner) slotsDown() (n int) {
-	for _, sl := range d.slots {
-		if live := sl.live(); len(live) > 0 && best(live) < fitRunning {
-			n++
-		}
+// mustMove reports whether the drain has to move a task.
+func mustMove(s *snapshot.Snapshot, t *snapshot.Task) bool {
+	if !t.Lingers || t.Slot.Surplus || t.MustFinish() || t.StaysHeld() {
+		return false
 	}
-	return n
-}
-
-// takeOver stops a task, and makes its stand-in its successor.
-func (d drainPlanner) takeOver(sl *slot, old *api.Task) Change {
-	change := restartPlanner(d).replace(sl, old)
-	change.Reason = "task has left a draining node"
-	return change
-}
-
-// fail removes a stand-in that failed. The old task keeps the reason.
-func (d drainPlanner) fail(sl *slot, old, t *api.Task) Change {
-	var why string
-	switch {
-	case ended(t):
-		unnumbered := *t
-		unnumbered.Slot = 0
-		why = describe(&unnumbered)
-	case d.nodeLost(t) && d.shutsDown(old):
-		// A failure could end the node's wait, although another stand-in may serve in time.
-		return Change{Reason: "stand-in has lost its node", Update: []*api.Task{remove(t, d.now)}}
-	case d.nodeLost(t):
-		why = "its node became unavailable"
-	case d.keepsSlotEmpty(t):
-		why = evictedReason
-	default:
-		_, limit := sl.startDeadline(t, d.now)
-		why = overdue(t, limit)
+	if !view.CanMove(s.Service, t.Task, s.Nodes) {
+		return false
 	}
-	old = taskstate.With(old, func(state *taskstate.State) {
-		if d.shutsDown(old) && !state.Drain.StandInFailedAt.IsZero() {
-			state.Drain.Stays = true // the first failure may have been the fault of one node
-		}
-		state.Drain.StandInFailedAt, state.Drain.StandInError = d.now, why
-	})
-	return Change{Reason: "stand-in failed: " + why, Update: []*api.Task{old, remove(t, d.now)}}
+	cannotWait := t.Has(cause.Shutdown) && t.Overlaps(cause.Shutdown) // not even for a rollback
+	return cannotWait || intent.MayHaveSuccessor(s, t)
 }
 
-// begin creates stand-ins for as many further tasks as the parallelism allows, first for those
-// that get no traffic. next is when a move that failed may be retried.
-func (d drainPlanner) begin() (changes []Change, next time.Time) {
-	lastFailure := func(t *api.Task) time.Time { return d.stateOf(t).Drain.StandInFailedAt }
-	room := d.updateConfig().parallelism
-	var waiting []replacement
-	for _, sl := range d.slots {
-		room -= len(sl.standIns)
-		if len(sl.standIns) > 0 {
+// leaving returns the replacement of a task on a draining node.
+func leaving(t *snapshot.Task) intent.Replace {
+	r := intent.Replace{Cause: cause.Drain, Deadline: t.DrainEnd(), Slot: t.Slot, Old: snapshot.List{t}}
+	if t.Has(cause.Shutdown) {
+		r.Cause = cause.Shutdown
+	}
+	return r
+}
+
+// planDrains begins to replace as many further tasks as the update parallelism allows, first those that get no traffic.
+//
+// For example, a node has three tasks of a service with a parallelism of 1. The first gets a stand-in. If that fails, the
+// second has its turn, and the first is retried last. If the node shuts down instead, all three get one at once.
+func planDrains(s *snapshot.Snapshot) (intents []intent.Intent) {
+	room := s.Updates.AtATime()
+	var waiting snapshot.List
+	for _, sl := range s.Slots {
+		room -= len(sl.StandIns)
+		if len(sl.StandIns) > 0 {
 			continue // one at a time in a slot
 		}
-		for _, t := range sl.live() {
-			if !d.wantsStandIn(sl, t) || d.replacedAnyway(sl, t) {
+		for _, t := range sl.Live {
+			if !mustMove(s, t) || replacedAnyway(s, t) {
 				continue
 			}
-			retry := lastFailure(t).Add(max(restart.PolicyOf(t).Delay, DefaultDelay))
-			nodeWaits := d.shutsDown(t) && !d.stateOf(t).Drain.Stays
-			if retry.After(d.now) && !nodeWaits {
-				next = earliest(next, retry)
+			retry := t.State.Drain.StandInFailedAt.Add(max(restart.PolicyOf(t.Task).Delay, DefaultDelay))
+			nodeWaits := t.Has(cause.Shutdown) && !t.State.Drain.Stays
+			if retry.After(s.Now) && !nodeWaits {
+				intents = append(intents, intent.Wait(retry))
 				continue
 			}
-			waiting = append(waiting, d.leaving(sl, t, nil))
+			waiting = append(waiting, t)
 			break
 		}
 	}
-	slices.SortStableFunc(waiting, func(a, b replacement) int {
-		return cmp.Or(lastFailure(a.old).Compare(lastFailure(b.old)), cmp.Compare(fitness(a.old), fitness(b.old)))
+	slices.SortStableFunc(waiting, func(a, b *snapshot.Task) int {
+		return cmp.Or(a.State.Drain.StandInFailedAt.Compare(b.State.Drain.StandInFailedAt), cmp.Compare(a.Reported, b.Reported))
 	})
-	for _, r := range waiting {
-		if len(changes) == maxFilled {
-			break
+	begun := 0
+	for _, t := range waiting {
+		hasTurn := begun < room || t.Has(cause.Shutdown) // only a shutdown cannot wait
+		if hasTurn && begun < intent.MaxCreated {
+			intents = append(intents, leaving(t))
+			begun++
 		}
-		if len(changes) >= room && r.cause != forShutdown {
-			continue // only a shutdown cannot wait for its turn
-		}
-		changes = append(changes, r.begin(d.again(r.old, r.slot.key)))
 	}
-	return changes, next
+	return intents
 }
 
 // replacedAnyway reports whether a rollout or a move for balance is replacing a task right now.
-func (d drainPlanner) replacedAnyway(sl *slot, t *api.Task) bool {
-	if slices.ContainsFunc(sl.live(), d.moves) {
+func replacedAnyway(s *snapshot.Snapshot, t *snapshot.Task) bool {
+	if t.Slot.Live.Any((*snapshot.Task).Moves) {
 		return true
 	}
-	replacesOldTasks := d.rollout.Active() && !d.canaries.holds
-	if !replacesOldTasks || !d.outdated[t.ID] {
-		return false
-	}
-	return progressOf(sl, d.snapshot).inFlight()
+	replacesOldTasks := s.Rollout.Active() && !s.Canaries.Holds
+	return replacesOldTasks && t.Outdated && t.Slot.Progress().InFlight()
 }
 
-// standInFailed reports whether a stand-in cannot take over. One that was meant to run once, and
-// has completed, can.
-func (s *snapshot) standInFailed(t *api.Task) bool {
-	if ended(t) {
-		return t.Status.State != api.TaskStateCompleted || endOf(restart.PolicyOf(t), t) == taskstate.NoEnd
-	}
-	return s.nodeLost(t)
-}
-
-// usableStandIn returns the stand-in that can take over from a task, or nil.
-func (s *snapshot) usableStandIn(sl *slot, old *api.Task) *api.Task {
-	if t := sl.standInFor(old); t != nil && !s.standInFailed(t) {
-		return t
-	}
-	return nil
-}
-
-// promote returns a copy of a stand-in that is an ordinary task of its slot.
-func promote(t *api.Task) *api.Task {
-	return taskstate.With(t, func(state *taskstate.State) {
-		state.Drain.StandsInFor = ""
-		if t.Status.State < api.TaskStateRunning {
-			state.Drain.Relocated = true
+// planShutdowns tells nodes that shut down which of their tasks need not wait for a stand-in.
+func planShutdowns(s *snapshot.Snapshot) (intents []intent.Intent) {
+	for t := range s.Live() {
+		waits := t.Has(cause.Shutdown) && t.Lingers
+		if !waits || t.State.Drain.Stays {
+			continue
 		}
-	})
-}
-
-// standInFor returns the stand-in of a task, or nil.
-func (sl *slot) standInFor(t *api.Task) *api.Task {
-	return firstOf(sl.standIns, func(o *api.Task) bool { return sl.stateOf(o).Drain.StandsInFor == t.ID })
-}
-
-// replacedBy returns the task that a stand-in is to take over from, or nil.
-func (sl *slot) replacedBy(standIn *api.Task) *api.Task {
-	id := sl.stateOf(standIn).Drain.StandsInFor
-	return firstOf(sl.tasks, func(t *api.Task) bool { return t.ID == id })
-}
-
-// relocating reports whether a drain has stopped the slot's task, and its successor is still
-// within its time to start.
-func (sl *slot) relocating(now time.Time) bool {
-	live := sl.live()
-	return best(live) < fitRunning && slices.ContainsFunc(live, func(t *api.Task) bool {
-		if !sl.stateOf(t).Drain.Relocated {
-			return false
+		if awaitsMember(s, t) {
+			continue // the node limits this wait
 		}
-		deadline, _ := sl.startDeadline(t, now)
-		return !reached(deadline, now)
-	})
+		if mustMove(s, t) && t.Overlaps(cause.Shutdown) {
+			if unplaced := unplacedAt(s, successorOf(t)); !s.Reached(unplaced) {
+				intents = append(intents, intent.Wait(unplaced))
+				continue
+			}
+		}
+		staying := t.Edit()
+		staying.State.Drain.Stays = true
+		intents = append(intents, intent.Update("task stays on a node that shuts down", staying))
+	}
+	return intents
 }
 
-// drainError returns why a running task has not left its draining node yet, if a stand-in failed.
-func drainError(t *api.Task, state *taskstate.State) string {
-	if state.Drain.StandInError == "" || t.DesiredState != api.TaskStateRunning {
-		return ""
+// awaitsMember reports whether the guard keeps a task until a member serves that is on its way.
+func awaitsMember(s *snapshot.Snapshot, t *snapshot.Task) bool {
+	refusal := guard.Ask(s, t, cause.Shutdown)
+	return refusal != nil && refusal.AwaitedMembers != "" && slices.ContainsFunc(s.Quorum().Missing, (*snapshot.Slot).IsPresent)
+}
+
+// successorOf returns the stand-in of a task, or else the new task that a rollout starts in its slot. It may be nil.
+func successorOf(t *snapshot.Task) *snapshot.Task {
+	if standIn := t.Slot.StandInFor(t); standIn != nil || !t.Outdated {
+		return standIn
 	}
-	return "a successor on another node failed: " + state.Drain.StandInError
+	return t.Slot.Progress().New
+}
+
+// placementTime is how long the scheduler gets to find a node for a stand-in, after the nodes have last changed.
+const placementTime = time.Second
+
+// unplacedAt returns when it is certain that a stand-in, which may be nil, finds no node. It is zero if it has one, or
+// if nodes have yet to find a new leader.
+func unplacedAt(s *snapshot.Snapshot, standIn *snapshot.Task) time.Time {
+	if standIn == nil || standIn.Status.State >= api.TaskStateAssigned {
+		return time.Time{}
+	}
+	at := task.CreatedAt(standIn.Task)
+	for _, n := range s.Nodes {
+		if n.Status.State == api.NodeStatus_UNKNOWN {
+			return time.Time{}
+		}
+		at = loop.Later(at, swarmspec.Time(n.Meta.UpdatedAt))
+	}
+	return at.Add(placementTime)
 }

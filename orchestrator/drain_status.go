@@ -15,6 +15,12 @@ import (
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/loop"
+	"satld/orchestrator/internal/cause"
+	"satld/orchestrator/internal/guard"
+	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/internal/specs"
+	"satld/orchestrator/internal/task"
+	"satld/orchestrator/internal/view"
 )
 
 // DrainStep is how far a task has come in leaving a draining node.
@@ -54,93 +60,90 @@ type Drain struct {
 // DrainOf returns the progress of a drained node. leader is the ID of the leading node, or "".
 func DrainOf(tx store.ReadTx, nodeID, leader string, now time.Time) (Drain, error) {
 	var out Drain
-	seen := map[string]bool{"": true} // network attachments have no service
-	for _, t := range storepeek.TasksOn(tx, nodeID) {
-		if seen[t.ServiceID] {
-			continue
-		}
-		seen[t.ServiceID] = true
-		out.add(viewOf(tx, t.ServiceID, leader), nodeID, now)
+	for _, serviceID := range servicesOf(storepeek.TasksOn(tx, nodeID)) {
+		out.add(snapshot.New(view.Of(tx, serviceID, leader), now), nodeID)
 	}
 	byName := func(a, b DrainTask) int { return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID)) }
 	slices.SortFunc(out.Tasks, byName)
 	slices.SortFunc(out.Vacant, byName)
+	judgeDrain(tx, nodeID, leader, now, out)
 	return out, nil
 }
 
 // add adds the tasks that a service has on a node.
-func (d *Drain) add(v View, nodeID string, now time.Time) {
-	var replicated *snapshot
-	if v.Service != nil && v.Service.Spec.GetReplicated() != nil {
-		replicated = newSnapshot(v, now)
-	}
-	for _, t := range v.Tasks {
-		if t.NodeID != nodeID || !occupies(t) {
+func (d *Drain) add(s *snapshot.Snapshot, nodeID string) {
+	onNode := func(t *snapshot.Task) bool { return t.NodeID == nodeID }
+	for _, t := range s.Tasks.Only(onNode) {
+		if !task.Occupies(t.Task) {
 			continue
 		}
-		row := DrainTask{ID: t.ID, Name: Name(t), Step: DrainStopping}
-		if v.Service != nil && t.DesiredState <= api.TaskStateCompleted && draining(v.Nodes[nodeID]) {
-			row.Step, row.Detail = drainStep(v, t)
-			if replicated != nil && replicated.holdsQuorum(t) {
-				row.Step, row.AwaitedMembers = DrainWaiting, replicated.missingMembers(t)
-				row.Detail = "to keep a majority of the members serving, it waits for " + row.AwaitedMembers +
-					", also after the deadline; --deadline 0s stops it anyway"
+		row := DrainTask{ID: t.ID, Name: Name(t.Task), Step: DrainStopping}
+		if t.Has(cause.Drain) && t.DesiredState <= api.TaskStateCompleted {
+			row.Step, row.Detail = drainStep(s, t)
+			if refusal := guard.Ask(s, t, cause.Drain); refusal != nil && refusal.AwaitedMembers != "" {
+				row.Step, row.AwaitedMembers = DrainWaiting, refusal.AwaitedMembers
+				row.Detail = refusal.String() + ", also after the deadline; --deadline 0s stops it anyway"
 			}
-			d.End = loop.Later(d.End, v.drainEnd(t, now))
+			d.End = loop.Later(d.End, t.DrainEnd())
 		}
 		d.Tasks = append(d.Tasks, row)
 	}
-	if replicated == nil {
+	if s.Service == nil || s.Service.Spec.GetReplicated() == nil {
 		return
 	}
-	for _, sl := range replicated.slots {
-		live := sl.live()
-		if len(live) == 0 || best(live) >= fitRunning {
+	for _, sl := range s.Slots {
+		t := sl.Tasks.First(onNode)
+		if t == nil || t.Role != snapshot.Ended || len(sl.Live) == 0 || sl.Live.Runs() {
 			continue
 		}
-		if t := firstOf(sl.tasks, func(t *api.Task) bool { return t.NodeID == nodeID }); t != nil && ended(t) {
-			detail := successorText(v, live[0])
-			if q := replicated.quorum(); q.lost() && !q.stale {
-				detail = "no majority of the members serves, and " + detail
-			}
-			d.Vacant = append(d.Vacant, DrainTask{ID: t.ID, Name: Name(t), Step: DrainVacant, Detail: detail})
+		detail := successorText(sl.Live[0])
+		if q := s.Quorum(); q.Lost() && !q.Stale {
+			detail = "no majority of the members serves, and " + detail
 		}
+		d.Vacant = append(d.Vacant, DrainTask{ID: t.ID, Name: Name(t.Task), Step: DrainVacant, Detail: detail})
 	}
 }
 
 // drainStep returns the step of a task on a draining node that was not told to stop.
-func drainStep(v View, t *api.Task) (step DrainStep, detail string) {
+func drainStep(s *snapshot.Snapshot, t *snapshot.Task) (step DrainStep, detail string) {
 	switch {
-	case !managed(v.Service):
+	case !specs.Managed(s.Service):
 		return DrainFinishing, "a job may run until the deadline"
-	case v.keepsHeld(t):
+	case t.StaysHeld():
 		return DrainWaiting, "its container was stopped, perhaps for a backup, so it stays until it is started, or until the deadline"
-	case isGlobal(v.Service):
+	case s.Global:
 		return DrainStaying, "a global service stops last"
-	case len(traits.OfTask(t).Volumes()) > 0:
+	case len(traits.OfTask(t.Task).Volumes()) > 0:
 		return DrainStaying, "its volume is on this node, so it stops last"
-	case traits.OfTask(t).Pinned():
+	case traits.OfTask(t.Task).Pinned():
 		return DrainStaying, "its directory is on this node, so it stops last"
-	case !canMove(v.Service, t, v.Nodes):
+	case !view.CanMove(s.Service, t.Task, s.Nodes):
 		return DrainStaying, "no other node can run it, so it stops last"
 	}
-	for _, o := range v.Tasks {
-		if o.Slot == t.Slot && o.NodeID != t.NodeID && o.DesiredState <= api.TaskStateRunning {
-			return DrainMoving, successorText(v, o)
+	for _, o := range s.Tasks {
+		if o.Slot == t.Slot && o.NodeID != t.NodeID && !task.ToldToStop(o.Task) {
+			return DrainMoving, successorText(o)
 		}
 	}
-	state := taskstate.Of(t)
-	return DrainWaiting, drainError(t, &state)
+	return DrainWaiting, drainError(t.Task, t.State)
 }
 
 // successorText describes the task that follows one of a draining node.
-func successorText(v View, t *api.Task) string {
+func successorText(t *snapshot.Task) string {
 	text := "its successor is " + strings.ToLower(max(t.Status.State, api.TaskStatePending).String()) // "new" would not say that it waits
-	if n := v.Nodes[t.NodeID]; n != nil && n.Description != nil {
-		text += " on " + n.Description.Hostname
+	if t.Node != nil && t.Node.Description != nil {
+		text += " on " + t.Node.Description.Hostname
 	}
-	if reason := ErrorOf(t); reason != "" {
-		text += ": " + reason
+	if why := ErrorOf(t.Task); why != "" {
+		text += ": " + why
 	}
 	return text
+}
+
+// drainError returns why a running task has not left its draining node yet, if a stand-in failed.
+func drainError(t *api.Task, state *taskstate.State) string {
+	if state.Drain.StandInError == "" || t.DesiredState != api.TaskStateRunning {
+		return ""
+	}
+	return "a successor on another node failed: " + state.Drain.StandInError
 }

@@ -11,6 +11,8 @@ import (
 
 	"satld/internal/model/reason"
 	"satld/internal/model/rolloutstate"
+	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/internal/view"
 )
 
 func (s *sim) stopContainer(t *api.Task) { s.reportMessage(t, reason.ContainerStopped.String()) }
@@ -63,10 +65,10 @@ func TestHeldMemberIsNotPresent(t *testing.T) {
 	simulateMembers(t, simSpec(0, withMembers), func(s *sim) {
 		s.stopContainer(s.member(1))
 		s.store.View(func(tx store.ReadTx) {
-			snap := newSnapshot(viewOf(tx, s.service().ID, ""), time.Now())
-			for _, sl := range snap.slots {
-				if snap.isPresent(sl) == (sl.key.number == 1) {
-					s.t.Errorf("member %d is present: %t", sl.key.number, snap.isPresent(sl))
+			snap := snapshot.New(view.Of(tx, s.service().ID, ""), time.Now())
+			for _, sl := range snap.Slots {
+				if sl.IsPresent() == (sl.Number == 1) {
+					s.t.Errorf("member %d is present: %t", sl.Number, sl.IsPresent())
 				}
 			}
 		})

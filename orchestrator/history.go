@@ -12,6 +12,9 @@ import (
 
 	"satld/internal/model/jobrun"
 	"satld/internal/store/limits"
+	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/internal/specs"
+	"satld/orchestrator/internal/task"
 )
 
 // This file deletes tasks. SwarmKit's reaper cannot be used for that: it also deletes the task that has a slot's
@@ -20,7 +23,7 @@ import (
 // planRemoved deletes the tasks that are marked for removal and do not run, and the attachments of lost nodes.
 func planRemoved(tasks iter.Seq[*api.Task]) (changes []Change) {
 	for t := range tasks {
-		if t.DesiredState == api.TaskStateRemove && inert(t) || t.ServiceID == "" && t.Status.State == api.TaskStateOrphaned {
+		if t.DesiredState == api.TaskStateRemove && task.Inert(t) || t.ServiceID == "" && t.Status.State == api.TaskStateOrphaned {
 			changes = append(changes, Change{Reason: "removed task has ended", Delete: []*api.Task{t}})
 		}
 	}
@@ -30,28 +33,29 @@ func planRemoved(tasks iter.Seq[*api.Task]) (changes []Change) {
 // planHistory deletes the oldest history of each slot that has too many tasks, and then that of all services
 // until the rest takes at most room bytes.
 func planHistory(views map[string]View, room int64, now time.Time) (changes []Change) {
+	defer judgeHistory(views, room, now, &changes)
 	var kept []*api.Task
 	drop := func(t *api.Task) {
 		changes = append(changes, Change{Reason: "task history is full", Delete: []*api.Task{t}})
 	}
 	for _, v := range views {
-		if v.Service == nil {
+		if v.Service == nil || !slices.ContainsFunc(v.Tasks, task.Inert) {
 			continue
 		}
 		limit := tasksPerSlot(v)
-		for _, sl := range slotsOf(v, decodeStates(v.Tasks)) {
+		for _, sl := range snapshot.Bare(v, now).Slots {
 			history := historyOf(sl, v.Service, now)
-			needed := len(sl.tasks) - len(history)
+			needed := len(sl.Tasks) - len(history)
 			for i, t := range history {
 				if needed+i < limit {
-					kept = append(kept, t)
+					kept = append(kept, t.Task)
 				} else {
-					drop(t)
+					drop(t.Task)
 				}
 			}
 		}
 	}
-	slices.SortFunc(kept, newestFirst)
+	slices.SortFunc(kept, task.NewestFirst)
 	for _, t := range kept {
 		if room -= limits.Stored(t); room < 0 {
 			drop(t)
@@ -64,7 +68,7 @@ func planHistory(views map[string]View, room int64, now time.Time) (changes []Ch
 // Docker has no limit for jobs, but each run keeps a container and its image, which would fill the disk.
 func tasksPerSlot(v View) int {
 	switch restart := v.Service.Spec.Task.Restart; {
-	case managed(v.Service) && restart != nil && restart.MaxAttempts > 0:
+	case specs.Managed(v.Service) && restart != nil && restart.MaxAttempts > 0:
 		return int(min(restart.MaxAttempts, math.MaxInt32-1)) + 1
 	case v.Cluster != nil && v.Cluster.Spec.Orchestration.TaskHistoryRetentionLimit >= 0:
 		return int(min(v.Cluster.Spec.Orchestration.TaskHistoryRetentionLimit, math.MaxInt32))
@@ -73,54 +77,47 @@ func tasksPerSlot(v View) int {
 }
 
 // historyOf returns the tasks of a slot that no decision depends on, newest first.
-func historyOf(sl *slot, s *api.Service, now time.Time) (history []*api.Task) {
-	for _, t := range sl.tasks {
-		if retired(t, s) {
-			history = append(history, t)
-		}
-	}
+func historyOf(sl *snapshot.Slot, s *api.Service, now time.Time) snapshot.List {
+	history := sl.Tasks.Only(func(t *snapshot.Task) bool { return retired(t.Task, s) })
 	if len(history) == 0 {
 		return nil
 	}
-	job := s.Spec.GetReplicatedJob()
-	surplus := job != nil && sl.key.number >= job.TotalCompletions
-	if surplus && !jobrun.Current(s, sl.last()) {
+	mode := s.Spec.GetReplicatedJob()
+	surplus := mode != nil && sl.Number >= mode.TotalCompletions
+	if surplus && !jobrun.Current(s, sl.Last().Task) {
 		return history
 	}
-	needed := []*api.Task{
-		sl.last(), // has the restart budget
-		firstOf(sl.tasks, func(t *api.Task) bool { return !sl.isCanary(t) }),                                                   // that of the version beside a canary
-		firstOf(sl.tasks, func(t *api.Task) bool { return sl.unproven(t) && sameVersion(sl.specVersionOf(t), s.SpecVersion) }), // a rollout's outcome
-		firstOf(sl.tasks, func(t *api.Task) bool { return t.NodeID != "" }),                                                    // the node with the volumes
+	needed := snapshot.List{
+		sl.Last(), // has the restart budget
+		sl.Tasks.First(func(t *snapshot.Task) bool { return !t.IsCanary() }),                         // that of the version beside a canary
+		sl.Tasks.First(func(t *snapshot.Task) bool { return t.Unproven() && t.HasCurrentVersion() }), // a rollout's outcome
+		sl.Tasks.First(func(t *snapshot.Task) bool { return t.NodeID != "" }),                        // the node with the volumes
 	}
-	if managed(s) && mayFailAgain(sl.last(), now) { // the status tells a crash loop by it
-		needed = append(needed, firstOf(sl.tasks, EndedByItself))
+	if specs.Managed(s) && mayFailAgain(sl.Last().Task, now) { // the status tells a crash loop by it
+		needed = append(needed, sl.Tasks.First(func(t *snapshot.Task) bool { return task.EndedByItself(t.Task) }))
 	}
-	if !managed(s) { // the last result says whether the job is failing
-		needed = append(needed, firstOf(sl.tasks, func(t *api.Task) bool { return ended(t) && !jobrun.Waits(t) }))
-		success := firstOf(sl.tasks, func(t *api.Task) bool { return t.Status.State == api.TaskStateCompleted })
-		if success != nil && !sameImage(&success.Spec, &s.Spec.Task) {
-			needed = append(needed, success) // see migratedEarlier
+	if !specs.Managed(s) { // the last result says whether the job is failing
+		needed = append(needed, sl.Tasks.First(func(t *snapshot.Task) bool { return task.Ended(t.Task) && !jobrun.Waits(t.Task) }))
+		success := sl.Tasks.First(func(t *snapshot.Task) bool { return t.Status.State == api.TaskStateCompleted })
+		if success != nil && !specs.SameImage(&success.Spec, &s.Spec.Task) {
+			needed = append(needed, success) // a service that was rolled back may start after it
 		}
 	}
-	return slices.DeleteFunc(history, func(t *api.Task) bool { return slices.Contains(needed, t) })
+	return slices.DeleteFunc(history, func(t *snapshot.Task) bool { return slices.Contains(needed, t) })
 }
 
 // mayFailAgain reports whether a task follows failures, and has yet to show that they are over.
 func mayFailAgain(t *api.Task, now time.Time) bool {
-	if FailingSince(t).IsZero() || ended(t) || toldToStop(t) {
+	if FailingSince(t).IsZero() || task.Ended(t) || task.ToldToStop(t) {
 		return false
 	}
 	return t.Status.State < api.TaskStateRunning || now.Sub(StartedAt(t)) < StableAfter
 }
 
-// inert reports whether no node runs or prepares a task.
-func inert(t *api.Task) bool { return ended(t) || t.Status.State < api.TaskStateAssigned }
-
 // retired reports whether a task does not run, never will, and is no result of a job's current run.
 func retired(t *api.Task, s *api.Service) bool {
 	if t.DesiredState >= api.TaskStateShutdown {
-		return inert(t)
+		return task.Inert(t)
 	}
-	return ended(t) && !jobrun.Current(s, t)
+	return task.Ended(t) && !jobrun.Current(s, t)
 }

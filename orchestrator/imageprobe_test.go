@@ -11,6 +11,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/condition"
 	"satld/internal/model/facts"
+	"satld/orchestrator/internal/snapshot"
 )
 
 func TestTasksLearnWhetherTheImageProbeFits(t *testing.T) {
@@ -38,7 +39,7 @@ func TestTasksLearnWhetherTheImageProbeFits(t *testing.T) {
 			t.Errorf("%+v: further changes: %+v", reported, again)
 		}
 		v.Tasks = v.Tasks[1:] // the knowledge outlasts the task that has reported it
-		for _, task := range []*api.Task{v.Tasks[0], newSnapshot(v, epoch).newTask(slotKey{number: 1})} {
+		for _, task := range []*api.Task{v.Tasks[0], snapshot.New(v, epoch).NewTask(snapshot.Key{Number: 1}).Encode()} {
 			if got := facts.FitIn(task.ServiceAnnotations.Labels); got != want {
 				t.Errorf("%+v: slot %d has the fit %d, want %d", reported, task.Slot, got, want)
 			}
@@ -54,7 +55,7 @@ func TestExitWithoutAPass(t *testing.T) {
 		task := taskAt(1, "n1", state, time.Minute)
 		task.Spec.Runtime = &api.TaskSpec_Container{Container: &api.ContainerSpec{Labels: map[string]string{healthcheck.LabelInherit: "auto"}}}
 		condition.Condition{Health: condition.Pending, Stop: condition.Ended}.Put(&task.Status)
-		if got := reportedFit(task); got != want {
+		if got := snapshot.New(View{Service: serviceOf(1), Tasks: []*api.Task{task}}, epoch).ProbeFit(); got != want {
 			t.Errorf("%v: the fit %d, want %d", state, got, want)
 		}
 	}

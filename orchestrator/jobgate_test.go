@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/revision"
+	"satld/orchestrator/internal/view"
 	"satld/swarmspec"
 )
 
@@ -162,7 +163,7 @@ func TestOldVersionIsMaintainedAfterFailedJob(t *testing.T) {
 		s.awaitPause("non-zero exit (3)")
 		s.rollback()
 		s.awaitStatus(api.UpdateStatus_ROLLBACK_COMPLETED)
-		time.Sleep(deployTime)
+		time.Sleep(view.DeployTime)
 		s.change(func(spec *api.ServiceSpec) { spec.Task.ForceUpdate++ })
 		s.awaitStatus(api.UpdateStatus_COMPLETED)
 		s.image("bad")

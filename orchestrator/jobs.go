@@ -3,131 +3,101 @@
 package orchestrator
 
 import (
-	"maps"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+	"github.com/robfig/cron/v3"
 
+	"satld/internal/model/crontab"
 	"satld/internal/model/jobrun"
-	"satld/internal/model/taskstate"
+	"satld/internal/model/revision"
+	"satld/orchestrator/internal/intent"
+	"satld/orchestrator/internal/job"
+	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/internal/specs"
+	"satld/orchestrator/internal/task"
+	"satld/orchestrator/internal/view"
 )
 
-// jobPlanner plans replicated and global jobs. A task is first prepared, and then told to start in a write of its
-// own. Until then it is replaced freely. From then on it is an attempt, which only the restart policy repeats.
-//
-// Rules: docs/reference/jobs.md.
-type jobPlanner struct {
-	*snapshot // without the parts about rollouts
-	run       jobrun.Run
-	began     time.Time   // when the run's first task was told to start; may be zero
-	leaving   []*api.Task // those that may still run, and are of an earlier run or were told to stop
-	// deployEnd returns deployWait. It is computed once, when first needed.
-	deployEnd func() time.Time
+const (
+	// LabelSchedule is the label of a job that runs repeatedly. See ParseSchedule.
+	LabelSchedule = jobrun.LabelSchedule
+	// LabelMissed is the label that says whether a late run still begins: "run" (the default) or "skip".
+	LabelMissed = jobrun.LabelMissed
+)
+
+// ParseSchedule parses the value of LabelSchedule. The syntax is in docs/reference/jobs.md.
+func ParseSchedule(text string) (cron.Schedule, error) { return crontab.Parse(text) }
+
+// AbandonMigration lets the running tasks of a migration finish, and keeps others from starting until the next deploy,
+// as a rollback does with a job. It leaves any other service as it is.
+func AbandonMigration(tx store.Tx, serviceID string, now time.Time) (err error) {
+	defer judgeAbandon(tx, serviceID, now)(&err)
+	v := view.Of(tx, serviceID, "")
+	if v.Service == nil || !view.Migrates(v) {
+		return nil
+	}
+	s := snapshot.New(v, now)
+	return intent.Commit(tx, s, job.AbandonMigration(s))
 }
 
-func newJobPlanner(v View, now time.Time) jobPlanner {
-	states := decodeStates(v.Tasks)
-	j := jobPlanner{snapshot: &snapshot{View: v, taskStates: states, now: now, slots: slotsOf(v, states)}, run: jobrun.Of(v.Service, v.Tasks)}
-	j.probeFit = j.findProbeFit
-	j.deployEnd = sync.OnceValue(j.deployWait)
-	for _, t := range j.run.Tasks {
-		j.began = earliest(j.began, j.stateOf(t).Job.RunBeganAt)
-	}
-	for _, t := range v.Tasks {
-		if j.leaves(t) {
-			j.leaving = append(j.leaving, t)
-		}
-	}
-	return j
-}
-
-// leaves reports whether a task must end before others start.
-func (j jobPlanner) leaves(t *api.Task) bool {
-	if t.DesiredState > api.TaskStateCompleted {
-		return stopping(t, j.Nodes[t.NodeID])
-	}
-	return jobrun.Active(t) && !jobrun.Current(j.Service, t)
-}
-
-func (j jobPlanner) global() bool { return j.Service.Spec.GetGlobalJob() != nil }
-
-func (j jobPlanner) plan() (changes []Change, next time.Time) {
-	for _, plan := range []func() ([]Change, time.Time){clockPlanner{j.snapshot}.plan, j.planTasks, j.planSlots, j.planSchedule} {
-		changes, at := plan()
-		if len(changes) > 0 {
-			return changes, time.Time{}
-		}
-		next = earliest(next, at)
-	}
-	return nil, next
-}
-
-// planTasks decides about each task that exists.
-func (j jobPlanner) planTasks() (changes []Change, next time.Time) {
-	for _, t := range j.Tasks {
-		decided, at := j.planTask(t)
-		changes, next = append(changes, decided...), earliest(next, at)
-	}
-	return changes, next
-}
-
-func (j jobPlanner) planTask(t *api.Task) (changes []Change, next time.Time) {
-	current := jobrun.Current(j.Service, t)
-	slotIsGone := j.global() && j.Nodes[t.NodeID] == nil
+// startsRun reports whether an update of a job to a spec starts a run. In SwarmKit every update does, but a
+// stack is deployed as a whole, also when a job is not meant.
+func startsRun(v View, spec *api.ServiceSpec, rollback bool) bool {
+	job := v.Service
 	switch {
-	case slotIsGone && !current:
-		return []Change{{Reason: "node was removed", Delete: []*api.Task{t}}}, time.Time{}
-	case t.DesiredState > api.TaskStateCompleted, t.Status.State == api.TaskStateCompleted:
-		return nil, time.Time{}
-	case jobrun.Waits(t):
-		return j.planWaiting(t)
-	case !ended(t):
-		return j.planRunning(t)
+	case !specs.Stacked(job):
+		return true
+	case rollback:
+		return false
+	case spec.Task.ForceUpdate > job.Spec.Task.ForceUpdate:
+		return true
+	case jobrun.Scheduled(&job.Spec), jobrun.Scheduled(spec):
+		return false
+	case !revision.Same(&job.Spec, spec):
+		return true
+	case jobrun.Abandoned(job): // a rollback may have returned to a migration that never completed
+		history := revision.Read(view.Tx(v), job)
+		target := history.Numbered(history.Current().Returns)
+		return target != nil && target.Outcome != revision.Completed
 	}
-	return j.fail(t, endedByNode(t)), time.Time{}
+	return jobrun.Of(job, v.Tasks).Failure() != nil
 }
 
-// planSlots gives further slots of the run their first tasks.
-func (j jobPlanner) planSlots() (changes []Change, next time.Time) {
-	if !j.run.Grows() {
-		return nil, time.Time{}
+// storeJob is StoreUpdate for a job.
+func (u update) storeJob(tx store.Tx, kind api.UpdateServiceRequest_Rollback) error {
+	old, runs := u.Service, startsRun(u.View, &u.next.Spec, u.back)
+	unchanged := revision.Same(&old.Spec, &u.next.Spec)
+	if !runs && unchanged && !jobrun.Scheduled(&old.Spec) {
+		// Only the credentials and the time of the write change. That time tells waiting rollouts that the deploy has reached the job.
+		job := old.Copy()
+		job.Spec = u.next.Spec
+		*u.next = *job
+		return store.UpdateService(tx, u.next)
 	}
-	for _, key := range j.emptySlots() {
-		changes = append(changes, Change{Reason: "job needs a task", Create: []*api.Task{j.newAttempt(key)}})
+	u.carryPrevious(kind)
+	history := u.record()
+	u.next.UpdateStatus = nil // a job has no rollout that would end a rollback
+	if !runs {
+		u.keepRun()
+		history.Current().Outcome = revision.Completed
 	}
-	return changes, time.Time{}
+	if err := history.Save(tx, old.ID); err != nil {
+		return err
+	}
+	return store.UpdateService(tx, u.next)
 }
 
-// emptySlots returns the slots that may get their first task now.
-func (j jobPlanner) emptySlots() (keys []jobrun.Key) {
-	if j.global() {
-		for _, id := range slices.Sorted(maps.Keys(j.Nodes)) {
-			if key := (jobrun.Key{Node: id}); j.run.Slots[key] == nil && j.usable(key) {
-				keys = append(keys, key)
-			}
-		}
-		return keys
+// keepRun makes an update leave the job's current run in place.
+func (u update) keepRun() {
+	old := u.Service
+	abandons := u.back && !jobrun.Scheduled(&old.Spec)
+	over := jobrun.Closed(old) || jobrun.Of(old, u.View.Tasks).Over()
+	u.next.UpdateStatus = jobrun.Kept(abandons || over, u.Now)
+	u.next.JobStatus = old.JobStatus.Copy()
+	if !jobrun.SameSchedule(&old.Spec, &u.next.Spec) {
+		// Times of the new schedule that lie in the past were never due.
+		u.next.JobStatus.LastExecution = task.Timestamp(u.Now)
 	}
-	mode := j.Service.Spec.GetReplicatedJob()
-	room := mode.MaxConcurrent - min(j.run.Open(), mode.MaxConcurrent)
-	room = min(room, mode.TotalCompletions-uint64(len(j.run.Slots)), maxFilled)
-	for number := uint64(0); uint64(len(keys)) < room; number++ {
-		if key := (jobrun.Key{Number: number}); j.run.Slots[key] == nil {
-			keys = append(keys, key)
-		}
-	}
-	return keys
-}
-
-// usable reports whether a slot can take a new task.
-func (j jobPlanner) usable(key jobrun.Key) bool { return !j.global() || j.accepts(j.Nodes[key.Node]) }
-
-// newAttempt returns a waiting task of the job's present spec.
-func (j jobPlanner) newAttempt(key jobrun.Key) *api.Task {
-	t := j.taskOf(j.Service, slotKey{number: key.Number, node: key.Node})
-	t.JobIteration = &api.Version{Index: jobrun.Number(j.Service)}
-	taskstate.Update(t, func(state *taskstate.State) { state.Job.RunBeganAt = j.began })
-	return t
 }

@@ -270,11 +270,11 @@ func TestJobWaitsForServiceAndMigration(t *testing.T) {
 func TestJobWaitsForTheRestartOfItsDatabase(t *testing.T) {
 	db := &api.Service{Spec: simSpec(1, nil)}
 	old := &api.Task{Spec: *db.Spec.Task.Copy(), DesiredState: api.TaskStateRunning, Status: api.TaskStatus{State: api.TaskStateRunning}}
-	job := &api.Service{Spec: simSpec(0, labels(LabelAfter, "db"))}
+	job := &api.Service{Spec: simSpec(0, nil)}
 	completions(1, 1)(&job.Spec)
 	for image, waits := range map[string]int{"v1": 0, "v2": 1} {
 		db.Spec.Task.GetContainer().Image = image
-		if names, _ := awaits(job, nil, simNode, func(string) (*api.Service, []*api.Task) { return db, []*api.Task{old} }); len(names) != waits {
+		if names := awaited(t, job, db, old); len(names) != waits {
 			t.Errorf("with the database's spec at %s, the job waits for %v", image, names)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/condition"
 	"satld/internal/model/restart"
 	"satld/swarmspec"
 )
@@ -52,7 +53,9 @@ func formatTimes(times []time.Time) string {
 
 func labelTimes(t *api.Task) []time.Time { return restart.TallyOf(t.Annotations.Labels).Times }
 
-func tallyOf(t *api.Task) restart.Tally { return taskStates{}.tallyOf(t) }
+func tallyOf(t *api.Task) restart.Tally {
+	return restart.TallyOf(t.Annotations.Labels).And(condition.Of(t).Restarts)
+}
 
 func isCanary(t *api.Task) bool { return swarmspec.CanaryOf(t) != swarmspec.NoCanary }
 

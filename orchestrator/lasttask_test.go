@@ -3,6 +3,7 @@
 package orchestrator
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/condition"
+	"satld/orchestrator/internal/snapshot"
 	"satld/swarmspec"
 )
 
@@ -22,7 +24,7 @@ func withTwo(t *testing.T, change func(*api.ServiceSpec), run func(s *sim, a, b 
 			s.create(simSpec(2, change))
 			s.awaitServing("v1", 2)
 			tasks := s.serving()
-			slices.SortFunc(tasks, func(a, b *api.Task) int { return slotKey{a.Slot, a.NodeID}.compare(slotKey{b.Slot, b.NodeID}) })
+			slices.SortFunc(tasks, func(a, b *api.Task) int { return cmp.Or(cmp.Compare(a.Slot, b.Slot), cmp.Compare(a.NodeID, b.NodeID)) })
 			s.watch.reset()
 			run(s, tasks[i], tasks[1-i])
 		})
@@ -62,8 +64,8 @@ func TestScalingKeepsATaskThatMayHaveStartedUnseen(t *testing.T) {
 	unseen, starting := taskAt(1, "n1", api.TaskStatePreparing, time.Minute), taskAt(2, "n2", api.TaskStateStarting, time.Second)
 	nodes := upNodes("n1", "n2")
 	nodes["n1"].Status.State = api.NodeStatus_DOWN
-	if s := newSnapshot(View{Service: serviceOf(1), Tasks: []*api.Task{unseen, starting}, Nodes: nodes}, epoch); !s.surplus[slotKey{number: 2}] {
-		t.Errorf("surplus slots: %v", s.surplus)
+	if surplus := surplusOf(View{Service: serviceOf(1), Tasks: []*api.Task{unseen, starting}, Nodes: nodes}); !slices.Equal(surplus, []uint64{2}) {
+		t.Errorf("surplus slots: %v", surplus)
 	}
 }
 
@@ -84,7 +86,7 @@ func TestScalingAwaitsTheReportOfAnUnhealthyTask(t *testing.T) {
 			if recovered {
 				s.reportCondition(unreported, condition.Condition{})
 			}
-			time.Sleep(3 * reportTime)
+			time.Sleep(3 * snapshot.ReportTime)
 			if left := slices.DeleteFunc(s.tasks(), toldToStop); len(left) != 1 || recovered && left[0].ID != unreported.ID {
 				t.Errorf("recovered: %t; %v are left:\n%s", recovered, ids(left), s.dump())
 			}
@@ -95,8 +97,8 @@ func TestScalingAwaitsTheReportOfAnUnhealthyTask(t *testing.T) {
 func TestScalingRemovesATaskThatAnOperatorHasWithdrawn(t *testing.T) {
 	starting, unready := taskAt(1, "n1", api.TaskStateStarting, time.Second), taskAt(2, "n2", api.TaskStateRunning, time.Minute)
 	setLabel(unready, swarmspec.ReadyLabel, "false")
-	if s := newSnapshot(View{Service: serviceOf(1), Tasks: []*api.Task{starting, unready}, Nodes: upNodes("n1", "n2")}, epoch); !s.surplus[slotKey{number: 2}] {
-		t.Errorf("surplus slots: %v", s.surplus)
+	if surplus := surplusOf(View{Service: serviceOf(1), Tasks: []*api.Task{starting, unready}, Nodes: upNodes("n1", "n2")}); !slices.Equal(surplus, []uint64{2}) {
+		t.Errorf("surplus slots: %v", surplus)
 	}
 }
 
@@ -168,7 +170,7 @@ func TestTasksLeaveANodeThatLosesItsLabel(t *testing.T) {
 				s.labelNode("n2", "web", "true")
 				s.labelNode("n1", "web", "false")
 				time.Sleep(time.Minute)
-				if s.watch.fewest() == 0 || slices.Contains(s.nodesOf(), "n1") || ErrorOf(s.tasks()[0]) != misplacedReason {
+				if s.watch.fewest() == 0 || slices.Contains(s.nodesOf(), "n1") || ErrorOf(s.tasks()[0]) != "assigned node no longer meets constraints" {
 					s.t.Fatalf("at least %d tasks served:\n%s", s.watch.fewest(), s.dump())
 				}
 				s.labelNode("n2", "web", "false")

@@ -4,7 +4,6 @@ package orchestrator
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -15,10 +14,14 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/liveness"
+	"satld/internal/model/taskstate"
 	"satld/internal/store/limits"
 	"satld/internal/store/storepeek"
 	"satld/internal/store/storewatch"
 	"satld/internal/util/loop"
+	"satld/orchestrator/internal/intent"
+	"satld/orchestrator/internal/task"
+	"satld/orchestrator/internal/view"
 )
 
 const (
@@ -53,7 +56,7 @@ type Orchestrator struct {
 }
 
 // New returns an orchestrator; Run starts it. leader is the ID of this node. It
-// never counts as down; see asSeenBy.
+// never counts as down.
 func New(s *store.MemoryStore, leader string, log *slog.Logger) *Orchestrator {
 	return &Orchestrator{store: s, leader: leader, log: log, steps: stepDetector{base: time.Now()}, period: fullPeriod}
 }
@@ -127,17 +130,17 @@ func (o *Orchestrator) pass(ctx context.Context, a *agenda) {
 // returns the changes that delete removed tasks, and keep the task history within its limit.
 func (o *Orchestrator) full(ctx context.Context, a *agenda, now time.Time) (history []Change) {
 	var views map[string]View
-	o.store.View(func(tx store.ReadTx) { views, history = allViews(tx, o.leader), planRemoved(storepeek.EachTask(tx)) })
+	o.store.View(func(tx store.ReadTx) { views, history = view.All(tx, o.leader), planRemoved(storepeek.EachTask(tx)) })
 	for id, v := range views {
 		if slices.Contains(a.fresh, id) {
 			continue
 		}
-		changes, next := o.plan(ctx, v)
-		switch {
-		case len(changes) > 0:
+		result := o.plan(ctx, a, v)
+		switch next := result.Next; {
+		case len(result.Changes) > 0:
 			a.schedule(id, now)
-		case v.dependsOnOthers():
-			a.schedule(id, earliest(next, now.Add(o.period)))
+		case view.DependsOnOthers(v):
+			a.schedule(id, loop.Earliest(next, now.Add(o.period)))
 		case !next.IsZero():
 			a.schedule(id, next)
 		}
@@ -151,7 +154,7 @@ func (o *Orchestrator) tidy(ctx context.Context, serviceIDs map[string]bool) {
 	views := map[string]View{}
 	o.store.View(func(tx store.ReadTx) {
 		for id := range serviceIDs {
-			views[id] = bareView(tx, id)
+			views[id] = view.Bare(tx, id)
 			removed = append(removed, planRemoved(slices.Values(views[id].Tasks))...)
 		}
 	})
@@ -163,43 +166,44 @@ func (o *Orchestrator) deleteTasks(ctx context.Context, changes []Change) {
 	if len(changes) == 0 {
 		return
 	}
-	if err := o.write(ctx, View{}, changes); err != nil && ctx.Err() == nil && !cerrdefs.IsUnavailable(err) {
+	if err := intent.Store(ctx, o.store, View{}, changes, o.log); err != nil && ctx.Err() == nil && !cerrdefs.IsUnavailable(err) {
 		o.log.Warn("cannot delete task history; will retry", "err", err)
 	}
 }
 
-// plan calls Plan with the current time, and with what the leader knows beside the store.
-func (o *Orchestrator) plan(ctx context.Context, v View) ([]Change, time.Time) {
-	now := time.Now()
-	v.Stepped = o.steps.observe(now.Round(0), now.Sub(o.steps.base))
-	v.elected = o.steps.base
-	var again time.Time
-	known := map[string]bool{} // so that a plan has one answer for each task
-	v.unreachable = func(t *api.Task) bool {
-		if _, ok := known[t.ID]; !ok {
-			started := t.Status.State >= api.TaskStateRunning
-			known[t.ID] = o.Liveness.Unreachable(ctx, t.NodeID) || started && o.Liveness.Disowned(t.ID)
+// observe adds to a view what the leader knows beside the store. It may start to ping nodes.
+func (o *Orchestrator) observe(ctx context.Context, v *View, now time.Time) {
+	v.Stepped, v.Elected = o.steps.observe(now.Round(0), now.Sub(o.steps.base)), o.steps.base
+	v.Unreachable = map[string]bool{}
+	lost := map[string]bool{} // by node ID, so that a plan has one answer for each
+	for _, t := range v.Tasks {
+		if t.DesiredState != api.TaskStateRunning || !task.Occupies(t) || view.IsDown(v.Nodes[t.NodeID]) {
+			continue
 		}
-		if known[t.ID] {
-			again = now.Add(fullPeriod) // no event says that it answers again
+		if _, asked := lost[t.NodeID]; !asked {
+			lost[t.NodeID] = o.Liveness.Unreachable(ctx, t.NodeID)
 		}
-		return known[t.ID]
+		if lost[t.NodeID] || t.Status.State == api.TaskStateRunning && o.Liveness.Disowned(t.ID) {
+			v.Unreachable[t.ID] = true
+		}
 	}
-	changes, next := Plan(v, now)
-	return changes, earliest(next, again)
+}
+
+// plan plans a service at the current time.
+func (o *Orchestrator) plan(ctx context.Context, a *agenda, v View) intent.Result {
+	now := time.Now()
+	o.observe(ctx, &v, now)
+	result := plan(v, now)
+	if len(v.Unreachable) > 0 { // no event says that a node answers again
+		result.Next = loop.Earliest(result.Next, loop.Later(now.Add(fullPeriod), a.routine))
+	}
+	return result
 }
 
 // confirm reports whether the tasks that the changes rely on are still there. A machine may
 // have been lost a moment ago.
 func (o *Orchestrator) confirm(ctx context.Context, changes []Change) bool {
-	var tasks []*api.Task
-	if i := slices.IndexFunc(changes, func(c Change) bool { return c.reliesOn != nil }); i >= 0 {
-		tasks = append(tasks, changes[i].reliesOn)
-	}
-	for _, c := range changes {
-		tasks = append(tasks, c.majority...)
-	}
-	for _, t := range tasks {
+	for _, t := range intent.Witnesses(changes) {
 		if !o.Liveness.Confirm(ctx, t.NodeID) || !o.Liveness.Vouched(ctx, t.ID) {
 			return false
 		}
@@ -215,12 +219,16 @@ func (o *Orchestrator) settle(ctx context.Context, a *agenda, serviceID string) 
 			return time.Time{}, err
 		}
 		var v View
-		o.store.View(func(tx store.ReadTx) { v = viewOf(tx, serviceID, o.leader) })
-		changes, next := o.plan(ctx, v)
+		o.store.View(func(tx store.ReadTx) { v = view.Of(tx, serviceID, o.leader) })
+		result := o.plan(ctx, a, v)
+		changes, next := result.Changes, result.Next
 		if len(changes) == 0 {
+			for _, r := range result.Refusals {
+				o.log.Debug("stop refused", "task_id", r.Task.ID, "cause", r.Cause, "reason", r)
+			}
 			a.charge(v, time.Now())
-			if v.dependsOnOthers() {
-				next = earliest(next, loop.Later(time.Now().Add(o.period), a.routine))
+			if view.DependsOnOthers(v) {
+				next = loop.Earliest(next, loop.Later(time.Now().Add(o.period), a.routine))
 			}
 			return next, nil
 		}
@@ -228,7 +236,7 @@ func (o *Orchestrator) settle(ctx context.Context, a *agenda, serviceID string) 
 			return time.Now(), nil // the next plan does without that node
 		}
 		o.allocate(v, changes)
-		if err := o.write(ctx, v, changes); err != nil {
+		if err := intent.Store(ctx, o.store, v, changes, o.log); err != nil {
 			return time.Time{}, fmt.Errorf("write service %s: %w", serviceID, err)
 		}
 	}
@@ -247,49 +255,37 @@ func (o *Orchestrator) allocate(v View, changes []Change) {
 	}
 }
 
-// write applies changes, each in full or not at all. A change whose basis has
-// changed in the store is dropped; the next plan decides again.
-func (o *Orchestrator) write(ctx context.Context, v View, changes []Change) error {
-	return o.store.Batch(func(batch *store.Batch) error {
-		for _, c := range changes {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			err := batch.Update(func(tx store.Tx) error { return c.apply(tx, v) })
-			switch {
-			case errors.Is(err, errServiceChanged):
-				return nil // it holds for all further changes
-			case errors.Is(err, errChanged):
-				continue
-			case err != nil:
-				return err
-			}
-			o.logChange(v, c)
+// MayReplace calls the function MayReplace for a task in the store, and records
+// the grant there, so that the next leader knows of it. After an error the task
+// stays withdrawn, and its node asks again.
+func (o *Orchestrator) MayReplace(ctx context.Context, taskID string) (bool, error) {
+	if err := ctx.Err(); err != nil {
+		return false, err
+	}
+	decide := func(tx store.ReadTx) (t *api.Task, may, grant bool) {
+		t = store.GetTask(tx, taskID)
+		if t == nil {
+			return nil, true, false // already removed
 		}
-		return nil
+		may, grant = MayReplace(view.Of(tx, t.ServiceID, o.leader), taskID, time.Now())
+		return t, may, grant
+	}
+	var may, grant bool
+	o.store.View(func(tx store.ReadTx) { _, may, grant = decide(tx) })
+	if !grant {
+		return may, nil
+	}
+	err := o.store.Update(func(tx store.Tx) error {
+		var t *api.Task
+		t, may, grant = decide(tx)
+		if !grant {
+			return nil
+		}
+		taskstate.Update(t, func(state *taskstate.State) { state.Stop.GrantedAt = time.Now() })
+		return store.UpdateTask(tx, t)
 	})
-}
-
-// logChange logs an applied change. Changes of a rollout's state and exhausted
-// budgets are what operators look for; everything else is debug output.
-func (o *Orchestrator) logChange(v View, c Change) {
-	level := slog.LevelDebug
-	args := []any{"reason", c.Reason}
-	if v.Service != nil {
-		args = append(args, "service", v.Service.Spec.Annotations.Name)
+	if err != nil {
+		return false, fmt.Errorf("grant the replacement of task %s: %w", taskID, err)
 	}
-	for _, t := range c.Update {
-		args = append(args, "task_id", t.ID)
-		if c.exhaustsBudget {
-			level = slog.LevelWarn
-			args = append(args, "err", t.Status.Err)
-		}
-	}
-	if c.Service != nil {
-		level = slog.LevelInfo
-	}
-	for _, t := range c.Create {
-		args = append(args, "new_task_id", t.ID)
-	}
-	o.log.Log(context.Background(), level, "service updated", args...)
+	return may, nil
 }

@@ -3,7 +3,6 @@
 package orchestrator
 
 import (
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -16,11 +15,15 @@ import (
 	"pgregory.net/rapid"
 
 	"satld/internal/model/restart"
+	"satld/orchestrator/internal/intent"
+	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/internal/specs"
+	"satld/orchestrator/internal/task"
 	"satld/raft"
 )
 
-// with returns the view after a change.
-func (v View) with(c Change) View {
+// applied returns the view after a change.
+func applied(v View, c Change) View {
 	out := v
 	if c.Service != nil {
 		out.Service = c.Service
@@ -72,7 +75,7 @@ func drawView(t *rapid.T) View {
 		previous.Task.GetContainer().Image = "v0"
 		v.Service.PreviousSpec, v.Service.PreviousSpecVersion = previous, &api.Version{Index: 3}
 	}
-	id := string(newSnapshot(v, epoch).rollout.id)
+	id := string(snapshot.New(v, epoch).Rollout.ID)
 	states := []api.TaskState{
 		api.TaskStateNew, api.TaskStatePending, api.TaskStateAssigned, api.TaskStatePreparing, api.TaskStateReady, api.TaskStateStarting,
 		api.TaskStateRunning, api.TaskStateRunning, api.TaskStateCompleted, api.TaskStateShutdown, api.TaskStateFailed, api.TaskStateRejected, api.TaskStateOrphaned,
@@ -85,7 +88,7 @@ func drawView(t *rapid.T) View {
 		x.Spec = *spec.Task.Copy()
 		x.Meta.CreatedAt, x.Status.Timestamp = at("created"), at("since")
 		x.DesiredState = rapid.SampledFrom(desired).Draw(t, "desired")
-		if isGlobal(v.Service) {
+		if specs.PerNode(v.Service) {
 			x.Slot = 0
 		} else if x.Status.State < api.TaskStateAssigned {
 			x.NodeID = ""
@@ -113,7 +116,7 @@ func drawView(t *rapid.T) View {
 func TestPlansConverge(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v := drawView(t)
-		made, had := map[slotKey]int{}, len(v.Tasks)
+		made, had := map[snapshot.Key]int{}, len(v.Tasks)
 		var why []string
 		for round := 0; ; round++ {
 			before := View{Service: v.Service.Copy()}
@@ -136,12 +139,12 @@ func TestPlansConverge(t *testing.T) {
 			for _, c := range changes {
 				why = append(why, c.Reason)
 				for _, x := range c.Create {
-					made[slotKey{x.Slot, x.NodeID}]++
+					made[snapshot.Key{Number: x.Slot, NodeID: x.NodeID}]++
 					if p := restart.PolicyOf(x); p.Max > 0 && p.Window == 0 && tallyOf(x).Count > p.Max {
 						t.Fatalf("attempt %d of %d", tallyOf(x).Count, p.Max)
 					}
 				}
-				v = v.with(c)
+				v = applied(v, c)
 			}
 		}
 		for key, n := range made {
@@ -237,7 +240,7 @@ func TestSince(t *testing.T) {
 		{-1, 11, 11},   // no time from the node
 		{-1, -1, -100}, // no time at all
 	} {
-		got := since(&api.Task{Status: api.TaskStatus{Timestamp: at(c.own), AppliedAt: at(c.applied)}})
+		got := Since(&api.Task{Status: api.TaskStatus{Timestamp: at(c.own), AppliedAt: at(c.applied)}})
 		if c.want == -100 && !got.IsZero() || c.want >= 0 && !got.Equal(epoch.Add(time.Duration(c.want)*time.Second)) {
 			t.Errorf("%+v: got %v", c, got)
 		}
@@ -263,7 +266,7 @@ func TestPlacementRemoved(t *testing.T) {
 	x.SpecVersion.Index = 3
 	x.Spec.Placement = &api.Placement{Constraints: []string{"node.labels.disk==fast"}}
 	v.Tasks = []*api.Task{x}
-	if newSnapshot(v, epoch).outdated[x.ID] {
+	if snapshot.New(v, epoch).Tasks[0].Outdated {
 		t.Error("a task on a suitable node would be replaced")
 	}
 }
@@ -288,7 +291,7 @@ func TestStartLimit(t *testing.T) {
 	} {
 		x := taskAt(1, "n1", api.TaskStateStarting, 0)
 		x.Spec.GetContainer().Healthcheck = c.check
-		if got := startLimit(x); got != c.want {
+		if got := task.StartBound(x); got != c.want {
 			t.Errorf("%v: limit %v, want %v", c.check, got, c.want)
 		}
 	}
@@ -296,12 +299,12 @@ func TestStartLimit(t *testing.T) {
 	x.Spec.GetContainer().Healthcheck = &api.HealthConfig{
 		Test: []string{"CMD", "x"}, Interval: longest, Timeout: longest, StartPeriod: longest, Retries: 1<<31 - 1,
 	}
-	if got := startLimit(x); got <= 0 {
+	if got := task.StartBound(x); got <= 0 {
 		t.Errorf("the limit overflowed: %v", got)
 	}
 	x.Spec.GetContainer().Healthcheck, x.Spec.GetContainer().Labels = nil, map[string]string{"satl.health.inherit": "true"}
 	x.Status.Err = "starting: the HEALTHCHECK of its image may take up to 2h0m0s"
-	if got := startLimit(x); got != StartLimit+2*time.Hour {
+	if got := task.StartBound(x); got != StartLimit+2*time.Hour {
 		t.Errorf("limit %v, want the two hours that the node reports", got)
 	}
 }
@@ -318,8 +321,8 @@ func TestStopOfAnOlderSpec(t *testing.T) {
 		s.image("v2")
 		running := s.serving()[0]
 		change := Change{Reason: "of old", Update: []*api.Task{stop(running, time.Now())}}
-		err := s.store.Update(func(tx store.Tx) error { return change.apply(tx, decided) })
-		if !errors.Is(err, errChanged) || s.tasks()[0].DesiredState != api.TaskStateRunning {
+		err := intent.Store(t.Context(), s.store, decided, []Change{change}, s.simLogger())
+		if err != nil || s.tasks()[0].DesiredState != api.TaskStateRunning {
 			t.Errorf("the old decision was applied; error %v\n%s", err, s.dump())
 		}
 		s.startOrchestrator()
@@ -336,7 +339,7 @@ func TestLastAttemptFailsAsItsNodeIsDrained(t *testing.T) {
 	v := View{Nodes: upNodes("n1"), Service: &api.Service{ID: "web", Spec: spec, SpecVersion: last.SpecVersion}, Tasks: []*api.Task{last}}
 	changes, _ := Plan(v, epoch)
 	for _, c := range changes {
-		v = v.with(c)
+		v = applied(v, c)
 	}
 	if _, exhausted := Exhausted(v.Tasks[0]); !exhausted || len(v.Tasks) != 1 {
 		t.Errorf("planned %+v, want only the end of the budget", changes)

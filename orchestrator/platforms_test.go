@@ -11,6 +11,7 @@ import (
 
 	"satld/internal/host/platform"
 	"satld/internal/model/taskstate"
+	"satld/orchestrator/internal/specs"
 )
 
 func nodeOn(os, arch, label string) *api.Node {
@@ -57,7 +58,7 @@ func TestPlaceImage(t *testing.T) {
 
 		var accepted []string
 		for _, n := range nodes {
-			if canRun(&service.Spec.Task, n.node) {
+			if specs.CanRun(&service.Spec.Task, n.node) {
 				accepted = append(accepted, n.name)
 			}
 		}

@@ -14,6 +14,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/reason"
+	"satld/orchestrator/internal/cause"
+	"satld/orchestrator/internal/intent"
+	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/internal/view"
 	"satld/swarmspec"
 	"satld/test/testutil"
 )
@@ -217,11 +221,14 @@ func (s *sim) randomSchedule(rng *rand.Rand) {
 	// The service settles by itself: paused, or at its spec with whatever can
 	// run. A rollout whose new tasks do not serve waits at the last old one.
 	s.await(2*time.Hour, "rest", func() bool {
-		r := newRolloutPlanner(newSnapshot(s.view(), time.Now()))
-		if r.neverStarted("migrate") && len(r.held) > 0 {
+		r := snapshot.New(s.view(), time.Now())
+		if view.NeverStarted(r.View, "migrate") && len(r.Held) > 0 {
 			return true
 		}
-		if slices.ContainsFunc(r.progress, r.stalled) && !slices.ContainsFunc(r.progress, func(p *progress) bool { return p.unfinished() && !r.stalled(p) }) {
+		stalled := func(p *snapshot.Progress) bool {
+			return len(intent.Replace{Cause: cause.Update, Slot: p.Slot, Old: p.Old, Next: p.New}.Refusals(r)) > 0
+		}
+		if slices.ContainsFunc(r.Progress(), stalled) && !slices.ContainsFunc(r.Progress(), func(p *snapshot.Progress) bool { return p.Unfinished() && !stalled(p) }) {
 			return true
 		}
 		return s.status() != "UPDATING" && s.status() != "ROLLBACK_STARTED" || reason.CanariesStarting.In(s.service().UpdateStatus.Message)

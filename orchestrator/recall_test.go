@@ -56,7 +56,7 @@ func TestRecalledTaskStaysUntilItIsNotNeeded(t *testing.T) {
 				time.Sleep(time.Minute)
 				s.newLeader()
 				time.Sleep(time.Minute)
-				if x := s.absent(); x == nil || x.ID != old.ID || !serving(x) || ErrorOf(x) != recalledReason {
+				if x := s.absent(); x == nil || x.ID != old.ID || !serving(x) || ErrorOf(x) != "it was replaced, and stays until another task serves" {
 					s.t.Fatalf("the last task does not stay:\n%s", s.dump())
 				}
 				end(s, old)

@@ -9,18 +9,19 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/orchestrator/internal/snapshot"
 )
 
 func TestClusterDefaultOfEjection(t *testing.T) {
 	const label = "satl.traffic.eject"
 	for _, c := range []struct{ cluster, service, want string }{{"true", "", "true"}, {"true", "false", "false"}, {"false", "", ""}, {"false", "true", "true"}} {
-		s := new(snapshot)
-		s.Cluster = &api.Cluster{Spec: api.ClusterSpec{Annotations: api.Annotations{Labels: map[string]string{label: c.cluster}}}}
+		cluster := &api.Cluster{Spec: api.ClusterSpec{Annotations: api.Annotations{Labels: map[string]string{label: c.cluster}}}}
 		service := &api.Service{Spec: api.ServiceSpec{Annotations: api.Annotations{Labels: map[string]string{}}}}
 		if c.service != "" {
 			service.Spec.Annotations.Labels[label] = c.service
 		}
-		if got := s.taskOf(service, slotKey{}).ServiceAnnotations.Labels[label]; got != c.want || service.Spec.Annotations.Labels[label] != c.service {
+		if got := snapshot.New(View{Service: service, Cluster: cluster}, epoch).NewTask(snapshot.Key{}).ServiceAnnotations.Labels[label]; got != c.want || service.Spec.Annotations.Labels[label] != c.service {
 			t.Errorf("%+v: the task has %q, and the service %v", c, got, service.Spec.Annotations.Labels)
 		}
 	}

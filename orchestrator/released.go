@@ -5,17 +5,24 @@ package orchestrator
 import (
 	"time"
 
-	"satld/internal/model/restart"
-
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/restart"
+	"satld/orchestrator/internal/view"
 )
 
-// This file keeps names of release 9a80fcb.
+// This file keeps names of earlier releases.
 
 // Waits is the former name of DelayText.
 //
 // Deprecated: use DelayText.
 func Waits(t *api.Task, now time.Time) string { return DelayText(t, now) }
+
+// The types of two fields of View.
+type (
+	balance = view.Balance //nolint:unused // test/compat resolves the recorded names by them
+	room    = view.Room    //nolint:unused // likewise
+)
 
 // Constants of package restart.
 const (

@@ -18,6 +18,8 @@ import (
 	"satld/internal/model/preset"
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
+	"satld/orchestrator/internal/cause"
+	"satld/orchestrator/internal/snapshot"
 	"satld/swarmspec"
 )
 
@@ -75,7 +77,7 @@ const (
 var kinds = map[string]struct {
 	spec api.ServiceSpec
 	// update, canary, drain, shutdown, relief, rebalancing, absence
-	goals [forAbsence + 1]goal
+	goals [cause.Absence]goal
 }{
 	"start-first":         {specWith(2, withPresetOrder), [...]goal{proved, proved, proved, proved, proved, proved, proved}},
 	"single, start-first": {specWith(1, withPresetOrder), [...]goal{proved, proved, proved, proved, proved, proved, proved}},
@@ -108,31 +110,31 @@ var obstacles = map[string]obstacle{
 }
 
 // provoke gives the leader a cause to replace a task.
-func (s *sim) provoke(why cause, old *api.Task) {
-	if why > forCanary && traits.OfTask(old).Pinned() { // the allocator keeps it from other nodes
+func (s *sim) provoke(why cause.Cause, old *api.Task) {
+	if why > cause.Canary && traits.OfTask(old).Pinned() { // the allocator keeps it from other nodes
 		s.mu.Lock()
 		s.held = map[uint64]bool{old.Slot: true}
 		s.mu.Unlock()
 	}
 	switch why {
-	case forUpdate:
+	case cause.Update:
 		s.image("v2")
-	case forCanary:
+	case cause.Canary:
 		s.change(func(spec *api.ServiceSpec) {
 			spec.Task.GetContainer().Image = "v2"
 			spec.Annotations.Labels[swarmspec.LabelCanaries] = "1"
 			spec.Annotations.Labels[swarmspec.LabelPromoteAfter] = "5s"
 		})
-	case forDrain:
+	case cause.Drain:
 		s.drain(old.NodeID)
-	case forShutdown:
+	case cause.Shutdown:
 		s.announceShutdown(old.NodeID, true)
-	case forRelief:
+	case cause.Relief:
 		s.reportCondition(old, condition.Condition{Health: condition.Replaceable})
-	case forBalance:
+	case cause.Rebalance:
 		time.Sleep(nodeSettles)
 		s.change(func(spec *api.ServiceSpec) { spec.Annotations.Labels[LabelRebalance] = "true" })
-	case forAbsence:
+	case cause.Absence:
 		s.down(old.NodeID)
 	}
 }
@@ -142,7 +144,7 @@ func (s *sim) settledTask(spec api.ServiceSpec) *api.Task {
 	s.rarePasses()
 	s.create(spec)
 	time.Sleep(5 * time.Second)
-	old := newSnapshot(s.view(), time.Now()).slots[0].last()
+	old := snapshot.New(s.view(), time.Now()).Slots[0].Last().Task
 	other := simSpec(2, constrained("node.id=="+old.NodeID))
 	other.Annotations.Name = "other"
 	s.update(func(tx store.Tx) error {
@@ -153,16 +155,16 @@ func (s *sim) settledTask(spec api.ServiceSpec) *api.Task {
 }
 
 // goalAtStop returns how far a successor has come when a task may stop, or never if that takes nearly a deadline.
-func (s *sim) goalAtStop(why cause, old *api.Task) goal {
+func (s *sim) goalAtStop(why cause.Cause, old *api.Task) goal {
 	for end := time.Now().Add(PendingLimit - 10*time.Second); time.Now().Before(end); time.Sleep(250 * time.Millisecond) {
 		synctest.Wait()
 		tasks := s.tasks()
 		now := firstOf(tasks, func(t *api.Task) bool { return t.ID == old.ID })
-		permitted := why == forRelief && s.permitsStop(old)
+		permitted := why == cause.Relief && s.permitsStop(old)
 		if !permitted && !toldToStop(now) {
 			continue
 		}
-		next := firstOf(tasks, func(t *api.Task) bool { return t.Slot == old.Slot && createdAt(t).After(since(old)) })
+		next := firstOf(tasks, func(t *api.Task) bool { return t.Slot == old.Slot && createdAt(t).After(Since(old)) })
 		switch {
 		case next == nil || !occupies(next):
 			return anyway
@@ -179,21 +181,21 @@ func (s *sim) goalAtStop(why cause, old *api.Task) goal {
 // Each cause meets each kind of service, and each reason why a successor cannot start.
 func TestEveryReplacement(t *testing.T) {
 	for kindName, kind := range kinds {
-		for why := range forAbsence + 1 {
+		for why := cause.Update; why <= cause.Absence; why++ {
 			for obstacleName, o := range obstacles {
 				t.Run(fmt.Sprintf("%s/%v/%s", kindName, why, obstacleName), func(t *testing.T) {
 					t.Parallel()
-					checkReplacement(t, kind.spec, why, o, kind.goals[why])
+					checkReplacement(t, kind.spec, why, o, kind.goals[why-cause.Update])
 				})
 			}
 		}
 	}
 }
 
-func checkReplacement(t *testing.T, spec api.ServiceSpec, why cause, o obstacle, want goal) {
+func checkReplacement(t *testing.T, spec api.ServiceSpec, why cause.Cause, o obstacle, want goal) {
 	switch {
 	case o.reaches >= want:
-	case why == forRelief && !o.hangs:
+	case why == cause.Relief && !o.hangs:
 		want = anyway // the unhealthy task may hold what its successor lacks
 	default:
 		want = never

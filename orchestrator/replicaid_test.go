@@ -9,6 +9,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/replica"
+	"satld/orchestrator/internal/rollout"
+	"satld/orchestrator/internal/snapshot"
 )
 
 func TestRollbackKeepsTheReplicaInUse(t *testing.T) {
@@ -28,7 +30,7 @@ func TestRollbackKeepsTheReplicaInUse(t *testing.T) {
 		"it has never served":     {[]task{{former, served}, {renewed, rejected}}, former},
 		"the former still runs":   {[]task{{former, runs}, {renewed, runs}}, former},
 	} {
-		s := snapshot{View: View{Service: &api.Service{}}}
+		s := View{Service: &api.Service{}}
 		s.Service.Spec.Annotations.Labels, s.Service.Spec.Task.ForceUpdate = renewed.Put(nil), 1
 		for i, x := range c.tasks {
 			created := &api.Task{DesiredState: api.TaskStateShutdown, Status: api.TaskStatus{State: x.state}}
@@ -40,7 +42,7 @@ func TestRollbackKeepsTheReplicaInUse(t *testing.T) {
 		}
 		var target api.ServiceSpec
 		target.Annotations.Labels = former.Put(nil)
-		s.carryReplicaID(&target, true)
+		rollout.CarryReplicaID(snapshot.New(s, epoch), &target, true)
 		if got := replica.In(target.Annotations.Labels); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}

@@ -5,265 +5,237 @@ package orchestrator
 import (
 	"cmp"
 	"maps"
-	"math"
 	"slices"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/condition"
-	"satld/internal/model/replica"
 	"satld/internal/model/restart"
-	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
+	"satld/orchestrator/internal/cause"
+	"satld/orchestrator/internal/guard"
+	"satld/orchestrator/internal/intent"
+	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/internal/task"
+	"satld/orchestrator/internal/view"
+	"satld/swarmspec"
 )
 
-// maxFilled bounds how many slots one plan fills. The next plan follows at once,
-// and takes into account if the service was scaled down meanwhile.
-const maxFilled = 1000
-
-// replicaPlanner fills missing slots and empties surplus ones.
-type replicaPlanner struct{ *snapshot }
-
-func (r replicaPlanner) plan() (changes []Change, next time.Time) {
-	if isGlobal(r.Service) {
-		return r.planGlobal(), time.Time{}
+// planReplicas fills missing slots and empties surplus ones.
+func planReplicas(s *snapshot.Snapshot) (intents []intent.Intent) {
+	if s.Global {
+		return planGlobal(s)
 	}
-	waiting := r.awaitingRepair()
+	waiting := awaitingRepair(s)
 	if len(waiting) > 0 {
-		next = r.now.Add(reportTime) // the report of a node without tasks causes no look
+		intents = append(intents, intent.Wait(s.Now.Add(snapshot.ReportTime))) // the report of a node without tasks causes no look
 	}
-	byNumber := map[uint64]*slot{}
+	byNumber := map[uint64]*snapshot.Slot{}
 	occupied := uint64(0)
-	for _, sl := range r.slots {
-		byNumber[sl.key.number] = sl
+	for _, sl := range s.Slots {
+		byNumber[sl.Number] = sl
 		switch {
-		case waiting[sl.key]:
-		case r.surplus[sl.key]:
-			changes = append(changes, r.empty(sl)...)
-		case r.occupied(sl):
+		case waiting[sl]:
+		case sl.Surplus:
+			intents = append(intents, empty(s, sl)...)
+		case sl.Occupied():
 			occupied++
-			if r.lacksOld(sl) {
-				changes = append(changes, r.fill(sl, sl.key))
+			if lacksOld(s, sl) {
+				intents = append(intents, fill(s, sl))
 			}
 		}
 	}
-	wanted := min(r.replicas(), occupied+maxFilled)
+	wanted := min(s.Replicas, occupied+intent.MaxCreated)
 	for number := uint64(1); occupied < wanted; number++ {
 		sl := byNumber[number]
-		if sl != nil && (r.occupied(sl) || r.surplus[sl.key]) {
-			continue
+		if sl == nil {
+			sl = &snapshot.Slot{Key: snapshot.Key{Number: number}}
 		}
-		changes = append(changes, r.fill(sl, slotKey{number: number}))
-		occupied++
+		if !sl.Occupied() {
+			intents = append(intents, fill(s, sl))
+			occupied++
+		}
 	}
-	return changes, next
+	return intents
 }
 
 // planGlobal keeps one task of a global service on each eligible node.
-func (r replicaPlanner) planGlobal() (changes []Change) {
-	byNode := map[string]*slot{}
-	for _, sl := range r.slots {
-		byNode[sl.key.node] = sl
-		n := r.Nodes[sl.key.node]
+func planGlobal(s *snapshot.Snapshot) (intents []intent.Intent) {
+	byNode := map[string]*snapshot.Slot{}
+	for _, sl := range s.Slots {
+		byNode[sl.NodeID] = sl
+		n := s.Nodes[sl.NodeID]
 		switch {
-		case n == nil && sl.key.node != "":
-			for _, t := range slices.Concat(sl.tasks, sl.gone) {
-				changes = append(changes, Change{Reason: "node was removed", Delete: []*api.Task{t}})
+		case n == nil && sl.NodeID != "":
+			for _, t := range slices.Concat(sl.Tasks, sl.Gone) {
+				intents = append(intents, intent.Write{Reason: "node was removed", Delete: snapshot.List{t}})
 			}
-		case !r.eligible(n):
-			for _, t := range sl.live() {
-				if !r.lingers(t) {
-					changes = append(changes, Change{Reason: "node is not eligible", Update: []*api.Task{stop(t, r.now)}})
+		case !s.Eligible(n):
+			for _, t := range sl.Live {
+				if !t.Lingers {
+					intents = append(intents, intent.StopOf(cause.Ineligible, t))
 				}
 			}
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(r.Nodes)) {
-		if !r.accepts(r.Nodes[id]) {
+	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
+		key := snapshot.Key{NodeID: id}
+		if !s.Accepts(s.Nodes[id]) {
 			continue
 		}
-		if r.gate.closed() && r.model != nil && !r.modelFits(slotKey{node: id}) {
+		if s.Gate.Closed() && s.Model != nil && !s.ModelFits(key) {
 			continue // only the new spec allows this node, and that waits for a job
 		}
-		sl := byNode[id]
-		empty := sl == nil || !r.occupied(sl)
-		if empty && sl != nil && restartPlanner(r).spentUnnoticed(sl) {
-			last := sl.last().Copy()
-			change := Change{Update: []*api.Task{last}}
-			exhaust(&change, last, restart.PolicyOf(last))
-			changes = append(changes, change)
-		} else if empty || r.lacksOld(sl) {
-			changes = append(changes, r.fill(sl, slotKey{node: id}))
+		sl := cmp.Or(byNode[id], &snapshot.Slot{Key: key})
+		switch {
+		case !sl.Occupied() && spentUnnoticed(sl.Last()):
+			write := intent.Update("", sl.Last().Edit())
+			write.Exhaust(write.Update[0])
+			intents = append(intents, write)
+		case !sl.Occupied(), lacksOld(s, sl):
+			intents = append(intents, fill(s, sl))
 		}
 	}
-	return changes
+	return intents
 }
 
-// fill creates a task for an empty slot. The task waits if an earlier one is
-// still stopping there. sl is nil if the slot never had a task.
-func (r replicaPlanner) fill(sl *slot, key slotKey) Change {
-	if sl == nil {
-		sl = &slot{key: key}
+// lacksOld reports whether a slot needs a task of the old version, whatever has become of its canary.
+func lacksOld(s *snapshot.Snapshot, sl *snapshot.Slot) bool {
+	ordinary := func(t *snapshot.Task) bool { return !t.IsCanary() }
+	if !s.Canaries.Holds || !s.ModelFits(sl.Key) || sl.Live.Any(ordinary) {
+		return false
 	}
-	t := r.taskFor(sl)
-	if len(sl.stopping) == 0 {
+	last := sl.Tasks.First(ordinary)
+	return last != nil && !last.State.Restart.Final()
+}
+
+// fill creates a task for an empty slot. The task waits if an earlier one is still stopping there.
+func fill(s *snapshot.Snapshot, sl *snapshot.Slot) intent.Write {
+	t := taskFor(s, sl)
+	if len(sl.Stopping) == 0 {
 		t.DesiredState = api.TaskStateRunning
 	}
-	if last := sl.last(); last != nil && isGlobal(r.Service) { // its node is back
-		t = r.holdSuccessor(t, last)
+	if last := sl.Last(); last != nil && s.Global { // its node is back
+		s.HoldSuccessor(t, last)
 	} else {
-		t = r.hold(t)
+		s.Hold(t)
 	}
-	return Change{Reason: "slot is empty", Create: []*api.Task{t}, Unchanged: sl.tasks}
+	return intent.Write{Reason: "slot is empty", Create: []*snapshot.Draft{t}, Unchanged: sl.Tasks}
 }
 
 // taskFor returns a waiting task for an empty slot.
-func (r replicaPlanner) taskFor(sl *slot) *api.Task {
-	if r.modelFits(sl.key) {
+func taskFor(s *snapshot.Snapshot, sl *snapshot.Slot) *snapshot.Draft {
+	if s.ModelFits(sl.Key) {
 		// The new spec has failed, or is not promoted yet.
-		return r.again(r.model, sl.key)
+		return s.Again(s.Model, sl.Key)
 	}
-	t := r.newTask(sl.key)
-	used := restartPlanner(r).deferredTally(sl)
-	leftUnproven := sl.last() != nil && r.unproven(sl.last())
-	taskstate.Update(t, func(state *taskstate.State) {
-		state.Restart.Used = used
-		if leftUnproven && r.rollout.Active() {
-			state.Rollout.ID = r.rollout.id
-		}
-	})
+	t, last := s.NewTask(sl.Key), sl.Last()
+	if last != nil && s.Global {
+		t.State.Restart.Used = deferredTally(last)
+	}
+	if last != nil && last.Unproven() && s.Rollout.Active() {
+		t.State.Rollout.ID = s.Rollout.ID
+	}
 	return t
 }
 
-// empty removes all tasks of a slot, each in a change of its own.
-func (r replicaPlanner) empty(sl *slot) (changes []Change) {
-	if slices.ContainsFunc(sl.tasks, r.spared) {
+// endWasDeferred reports whether the last task of a global service's empty slot has ended by itself while its node took no new task.
+func endWasDeferred(last *snapshot.Task) bool {
+	return task.EndedByItself(last.Task) && last.HasCurrentVersion()
+}
+
+// spentUnnoticed reports whether the last task of a global service's empty slot, which may be nil, has failed without a
+// verdict on its budget, as when its node was drained at that moment.
+func spentUnnoticed(last *snapshot.Task) bool {
+	if last == nil || !endWasDeferred(last) || condition.Of(last.Task).Excused() {
+		return false
+	}
+	return last.Used().Exhausted(restart.PolicyOf(last.Task), task.Since(last.Task))
+}
+
+// deferredTally returns the budget that the next task of a global service's empty slot has used.
+func deferredTally(last *snapshot.Task) restart.Tally {
+	stoppedInDelay := task.ToldToStop(last.Task) && last.State.Stop.OrderedAt.Before(last.State.Restart.DueAt) // as by a drain
+	if stoppedInDelay && last.HasCurrentVersion() {
+		return last.Used()
+	}
+	if !endWasDeferred(last) {
+		return restart.Tally{}
+	}
+	if condition.Of(last.Task).Excused() {
+		return last.Used()
+	}
+	return last.Used().Plus(restart.PolicyOf(last.Task), task.Since(last.Task))
+}
+
+// empty removes all tasks of a slot, each in a write of its own.
+func empty(s *snapshot.Snapshot, sl *snapshot.Slot) (intents []intent.Intent) {
+	if sl.Tasks.Any(func(t *snapshot.Task) bool { return guard.Ask(s, t, cause.Surplus) != nil }) {
 		return nil // without the others, the slot would no longer count as surplus
 	}
-	for _, t := range slices.Concat(sl.standIns, sl.tasks) {
-		changes = append(changes, Change{Reason: "surplus slot", Update: []*api.Task{remove(t, r.now)}})
+	for _, t := range slices.Concat(sl.StandIns, sl.Tasks) {
+		intents = append(intents, intent.RemovalOf(cause.Surplus, t))
 	}
-	return changes
+	return intents
 }
 
-// candidate is a slot that may be surplus.
-type candidate struct {
-	key  slotKey
-	best *api.Task // the fittest live task, or the last one that ended
-	rank int       // by the standing of its tasks, the fitness of best, whether it may be busy, whether its node stays, whether it has the replica ID, and whether it runs the current spec
-	nth  int       // how many better candidates are on the same node
-}
+// repairPatience is how long a scale-down waits for a broken data path. It has to end, because clients wait for it.
+const repairPatience = 5 * time.Minute
 
-func (s *snapshot) candidateOf(sl *slot) *candidate {
-	c := &candidate{key: sl.key, best: sl.last()}
-	fit := 0
-	for _, t := range sl.live() {
-		f := fitness(t)
-		if s.heldBack(t) { // a starting task will serve before it, or already does unseen
-			f = min(f, fitPending)
-		}
-		if f > fit {
-			fit, c.best = f, t
-		}
-		isRestart := !s.stateOf(t).Restart.DueAt.IsZero()
-		if isRestart && t.Status.State < api.TaskStateStarting {
-			fit = max(fit-1, 0) // restarts after a failure
-		}
-	}
-	top := idle
-	for _, t := range slices.Concat(sl.tasks, sl.standIns) {
-		top = max(top, s.standing(t))
-	}
-	c.rank = 16 * (int(top)*(fitServing+1) + fit)
-	if fit == fitRunning && mayBeBusy(c.best) { // it gets traffic while no task is healthy
-		c.rank += 8
-	}
-	if !draining(s.Nodes[c.best.NodeID]) {
-		c.rank += 4
-	}
-	if replica.Of(c.best) != "" { // it has the host name, and may write its data only when it stops
-		c.rank += 2
-	}
-	if !s.outdated[c.best.ID] {
-		c.rank++
-	}
-	// A successor gets the volumes only after its creation, so the tasks before it count too.
-	hasData := func(t *api.Task) bool { return replica.Of(t) == replica.Of(c.best) && traits.OfTask(t).MustStopFirst() }
-	if replica.Of(c.best) != "" && slices.ContainsFunc(sl.tasks, hasData) {
-		c.rank = math.MaxInt // no other slot has its data
-	}
-	return c
-}
-
-// mayBeBusy reports whether load may explain the failures of a task's probe.
-func mayBeBusy(t *api.Task) bool {
-	c := condition.Of(t)
-	return c.Stalled || c.Overload != condition.NoOverload
-}
-
-// surplusSlots returns the slots to remove from a replicated service that has
-// more than it should. Of members, these are the highest. Otherwise slots with failed tasks are removed first, then pending ones and those that an operator has withdrawn, then
-// starting, withdrawn and serving ones, these by their standing. Among equals broken ones go before busy ones, then those on draining nodes, then those without the replica ID, then
-// outdated tasks, then those on the node with most tasks of this service, then the newest. keepNeeded overrules
-// that for a task on which clients depend.
-func (s *snapshot) surplusSlots() map[slotKey]bool {
-	if isGlobal(s.Service) || uint64(len(s.slots)) <= s.replicas() {
+// awaitingRepair returns the surplus slots that stay for now, because some node has a data path to no other.
+func awaitingRepair(s *snapshot.Snapshot) map[*snapshot.Slot]bool {
+	waited := s.Now.Sub(swarmspec.Time(s.Service.Meta.UpdatedAt)).Abs()
+	if !s.ScalesDown || waited >= repairPatience || s.HasMembers() {
 		return nil
 	}
-	var all []*candidate
-	for _, sl := range s.slots {
-		if s.occupied(sl) {
-			all = append(all, s.candidateOf(sl))
+	var hosts []string
+	for _, t := range s.Tasks {
+		if t.Role >= snapshot.OnTrial && !t.Slot.Surplus {
+			hosts = append(hosts, t.NodeID)
 		}
 	}
-	wanted := s.replicas()
-	if uint64(len(all)) <= wanted {
-		return nil
+	if len(hosts) == 0 {
+		return nil // the guard decides
 	}
-	if s.hasMembers() {
-		return keysOf(all[wanted:]) // the others know them by their numbers
-	}
-	// The best come first. This order decides nth, which then refines it.
-	slices.SortFunc(all, func(a, b *candidate) int {
-		return cmp.Or(cmp.Compare(b.rank, a.rank), newestFirst(b.best, a.best), a.key.compare(b.key))
-	})
-	perNode := map[string]int{}
-	for _, c := range all {
-		if node := c.best.NodeID; node != "" {
-			c.nth = perNode[node]
-			perNode[node]++
+	cuts, waiting := s.Cuts(), map[*snapshot.Slot]bool{}
+	for _, sl := range s.Slots {
+		if !sl.Surplus {
+			continue
+		}
+		if t := sl.Tasks.First(mayAwaitRepair); t != nil && cuts.Needed(hosts, t.NodeID) {
+			waiting[sl], hosts = true, append(hosts, t.NodeID)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b *candidate) int {
-		return cmp.Or(cmp.Compare(b.rank, a.rank), cmp.Compare(a.nth, b.nth))
-	})
-	s.keepNeeded(all, int(wanted)) //nolint:gosec // it is less than len(all)
-	return keysOf(all[wanted:])
+	return waiting
 }
 
-func keysOf(candidates []*candidate) map[slotKey]bool {
-	keys := map[slotKey]bool{}
-	for _, c := range candidates {
-		keys[c.key] = true
+// mayAwaitRepair reports whether a task serves in an overlay network, and only the scale-down wants it to stop.
+func mayAwaitRepair(t *snapshot.Task) bool {
+	if len(t.Networks) == 0 || t.Role < snapshot.OnTrial {
+		return false
 	}
-	return keys
+	mustLeave := t.Has(cause.Drain) || t.Lost != cause.None
+	return !mustLeave && !t.Outdated && !t.IsCanary()
 }
 
 // planOrphans removes the tasks of a deleted service. Those whose node is gone or
 // down are deleted at once, because nothing would report their end. One that may have created a
 // volume there stays: nothing else keeps a renamed service from creating a second one.
-func planOrphans(v View) (out []Change) {
-	for _, t := range v.Tasks {
-		n := v.Nodes[t.NodeID]
+func planOrphans(s *snapshot.Snapshot) (intents []intent.Intent) {
+	for _, t := range s.Tasks {
 		switch {
-		case t.NodeID != "" && n == nil, isDown(n) && !mayCreateVolume(t):
-			out = append(out, Change{Reason: "service and node were removed", Delete: []*api.Task{t}})
+		case t.NodeID != "" && t.Node == nil, view.IsDown(t.Node) && !mayCreateVolume(t):
+			intents = append(intents, intent.Write{Reason: "service and node were removed", Delete: snapshot.List{t}})
 		case t.DesiredState < api.TaskStateRemove:
-			t = t.Copy()
-			t.DesiredState = api.TaskStateRemove
-			out = append(out, Change{Reason: "service was removed", Update: []*api.Task{t}})
+			intents = append(intents, intent.RemovalOf(cause.ServiceRemoved, t))
 		}
 	}
-	return out
+	return intents
+}
+
+// mayCreateVolume reports whether a task is starting on a node that had none of its volumes.
+func mayCreateVolume(t *snapshot.Task) bool {
+	starting := task.Occupies(t.Task) && !t.Runs()
+	return starting && len(traits.OfTask(t.Task).Volumes()) > 0 && t.State.Volume.NodeID == ""
 }

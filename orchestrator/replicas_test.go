@@ -13,6 +13,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/replica"
+	"satld/orchestrator/internal/intent"
 )
 
 var epoch = time.Unix(1_700_000_000, 0)
@@ -80,11 +81,7 @@ func TestScaleDownTakesTheWorst(t *testing.T) {
 	} {
 		for n := range c.tasks {
 			v := View{Service: serviceOf(uint64(n)), Tasks: c.tasks, Nodes: upNodes("n1", "n2")}
-			var got []uint64
-			for key := range newSnapshot(v, epoch).surplus {
-				got = append(got, key.number)
-			}
-			slices.Sort(got)
+			got := surplusOf(v)
 			want := slices.Clone(c.want[:len(c.tasks)-n])
 			slices.Sort(want)
 			if !slices.Equal(got, want) {
@@ -240,17 +237,17 @@ func TestEnforcer(t *testing.T) {
 	})
 }
 
-func planReplicas(v View) []Change {
-	changes, _ := replicaPlanner{newSnapshot(v, epoch)}.plan()
+func filled(v View) []Change {
+	changes, _ := planWith(planReplicas, v)
 	return changes
 }
 
 // TestManyReplicas checks that a pass fills a limited number of slots. Each new
 // task triggers another pass, which continues where the last one ended.
 func TestManyReplicas(t *testing.T) {
-	v := View{Service: serviceOf(2*maxFilled + 50), Nodes: upNodes("n1")}
-	for _, want := range []int{maxFilled, maxFilled, 50, 0} {
-		changes := planReplicas(v)
+	v := View{Service: serviceOf(2*intent.MaxCreated + 50), Nodes: upNodes("n1")}
+	for _, want := range []int{intent.MaxCreated, intent.MaxCreated, 50, 0} {
+		changes := filled(v)
 		if len(changes) != want {
 			t.Errorf("%d changes in one pass over %d tasks, want %d", len(changes), len(v.Tasks), want)
 		}
@@ -282,17 +279,17 @@ func TestTaskCreatedDuringRollout(t *testing.T) {
 		}
 		v := View{Service: serviceOf(1), Tasks: []*api.Task{x}, Nodes: upNodes("n1")}
 		v.Service.UpdateStatus = &api.UpdateStatus{State: c.state, StartedAt: timestamp(epoch)}
-		changes := planReplicas(v)
+		changes := filled(v)
 		want := ""
 		if c.want {
-			want = string(rolloutOf(v.Service).id)
+			want = rolloutID(v.Service)
 		}
 		if len(changes) != 1 || label(changes[0].Create[0], LabelRollout) != want {
 			t.Errorf("%s: planned %+v", c.name, changes)
 		}
 		// A slot with only a removed task left has no version.
 		v.Tasks = []*api.Task{remove(x, epoch)}
-		if next := planReplicas(v)[0].Create[0]; label(next, LabelRollout) != "" {
+		if next := filled(v)[0].Create[0]; label(next, LabelRollout) != "" {
 			t.Errorf("%s, task removed: planned %+v", c.name, next)
 		}
 	}
@@ -305,7 +302,7 @@ func TestScaleDownKeepsDataDuringRestart(t *testing.T) {
 	crashed.Annotations.Labels = id.Put(map[string]string{replica.LabelVolumes: replica.Volumes{"/data": "volume"}.String()})
 	successor.Annotations.Labels = id.Put(nil)
 	v := View{Service: serviceOf(1), Nodes: upNodes("n1"), Tasks: []*api.Task{crashed, successor, taskAt(2, "n1", api.TaskStateRunning, time.Hour)}}
-	if surplus := newSnapshot(v, epoch).surplus; !surplus[slotKey{number: 2}] {
+	if surplus := surplusOf(v); !slices.Equal(surplus, []uint64{2}) {
 		t.Errorf("surplus slots: %v, want the one without the data", surplus)
 	}
 }
@@ -318,9 +315,9 @@ func TestScaleDownKeepsBusyTaskBesideBrokenOne(t *testing.T) {
 		goes, stays := taskAt(1, "n1", api.TaskStateRunning, time.Hour), taskAt(2, "n2", api.TaskStateRunning, time.Minute)
 		c.goes.Put(&goes.Status)
 		c.stays.Put(&stays.Status)
-		s := newSnapshot(View{Service: serviceOf(1), Tasks: []*api.Task{goes, stays}, Nodes: upNodes("n1", "n2")}, epoch)
-		if !s.surplus[slotKey{number: 1}] {
-			t.Errorf("%+v: the surplus slots are %v", c, s.surplus)
+		surplus := surplusOf(View{Service: serviceOf(1), Tasks: []*api.Task{goes, stays}, Nodes: upNodes("n1", "n2")})
+		if !slices.Equal(surplus, []uint64{1}) {
+			t.Errorf("%+v: the surplus slots are %v", c, surplus)
 		}
 	}
 }

@@ -7,10 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/model/condition"
-
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/internal/model/condition"
+	"satld/orchestrator/internal/specs"
 )
 
 func resources(limit, reservation int64) *api.ResourceRequirements {
@@ -78,14 +79,14 @@ func TestRefusedLimits(t *testing.T) {
 				s.awaitServing("v1", 3)
 				before := ids(s.serving())
 				s.setScript(func(t *api.Task) script {
-					if !c.fits && limitsOf(&t.Spec).MemoryBytes == 50 {
+					if !c.fits && specs.Limits(&t.Spec).MemoryBytes == 50 {
 						return script{start: -1, lives: time.Second, err: "out of memory", code: 137}
 					}
 					return good(t)
 				})
 				s.change(func(spec *api.ServiceSpec) { spec.Task.Resources = resources(50, 0) })
 				s.await(time.Minute, "the tasks are resized", func() bool {
-					return !slices.ContainsFunc(s.serving(), func(t *api.Task) bool { return limitsOf(&t.Spec).MemoryBytes != 50 })
+					return !slices.ContainsFunc(s.serving(), func(t *api.Task) bool { return specs.Limits(&t.Spec).MemoryBytes != 50 })
 				})
 				for _, id := range before[:2] {
 					s.update(func(tx store.Tx) error {
@@ -98,7 +99,7 @@ func TestRefusedLimits(t *testing.T) {
 				var limits []int64
 				kept := 0
 				for _, t := range s.serving() {
-					limits = append(limits, limitsOf(&t.Spec).MemoryBytes)
+					limits = append(limits, specs.Limits(&t.Spec).MemoryBytes)
 					if slices.Contains(before, t.ID) {
 						kept++
 					}

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/taskstate"
+	"satld/orchestrator/internal/rollout"
 )
 
 // TestRoom checks how many slots may have their old, serving task stopped at a
@@ -20,7 +21,7 @@ func TestRoom(t *testing.T) {
 	id := func() string {
 		s := serviceOf(3)
 		s.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_UPDATING, StartedAt: timestamp(epoch)}
-		return string(rolloutOf(s).id)
+		return rolloutID(s)
 	}()
 	// Labels are given as pairs of key and value.
 	labelled := func(x *api.Task, labels []string) *api.Task {
@@ -70,12 +71,14 @@ func TestRoom(t *testing.T) {
 		{"a task that is being monitored takes no room", 2, []*api.Task{next(1, run), old(1, run)}, []uint64{1, 2, 3}},
 		{"nor does one that proved itself earlier", 2, []*api.Task{next(1, ready, LabelProven, formatTime(epoch)), old(1, run)}, []uint64{1, 2, 3}},
 	} {
-		service := serviceOf(3)
-		service.Spec.Update.Parallelism = c.parallelism
+		service := serviceOf(4)
+		service.Spec.Update.Parallelism, service.Spec.Update.FailureAction = c.parallelism, api.UpdateConfig_CONTINUE
 		service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_UPDATING, StartedAt: timestamp(epoch)}
-		s := newSnapshot(View{Service: service, Tasks: append(prepared(2, 3), c.first...), Nodes: upNodes("n1")}, epoch)
+		// A fourth slot serves, so that the guard keeps none. Under a new leader, no start is overdue.
+		tasks := append(prepared(2, 3), taskAt(4, "n1", run, time.Hour))
+		v := View{Service: service, Tasks: append(tasks, c.first...), Nodes: upNodes("n1"), Elected: epoch}
 		var got []uint64
-		changes, _ := newRolloutPlanner(s).advance()
+		changes, _ := planWith(rollout.Plan, v)
 		for _, change := range changes {
 			for _, x := range change.Update {
 				if x.DesiredState == api.TaskStateShutdown {
@@ -103,7 +106,7 @@ func TestPausedTaskGivesRoomToItsPredecessor(t *testing.T) {
 		service := serviceOf(1)
 		service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_PAUSED, StartedAt: timestamp(epoch)}
 
-		changes, _ := crowdingPlanner{newSnapshot(View{Service: service, Tasks: []*api.Task{old, next}, Nodes: upNodes("n1")}, epoch)}.plan()
+		changes, _ := planWith(rollout.PlanEvictions, View{Service: service, Tasks: []*api.Task{old, next}, Nodes: upNodes("n1")})
 		if stopped := len(changes) == 1 && changes[0].Update[0].ID == next.ID; stopped != wantStop {
 			t.Errorf("refusal %v: changes %v, want the new task stopped: %t", refusal, changes, wantStop)
 		}

@@ -13,6 +13,9 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/restart"
 	"satld/internal/model/taskstate"
+	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/internal/specs"
+	"satld/orchestrator/internal/task"
 )
 
 // stoppingTask returns a task that was ordered to stop some time ago and has not ended.
@@ -59,20 +62,21 @@ func TestSuccessorWaitsForStop(t *testing.T) {
 		next.DesiredState = api.TaskStateReady
 		nodes := upNodes("n1", "down")
 		nodes["down"].Status.State = api.NodeStatus_DOWN
-		s := newSnapshot(View{Service: serviceOf(1), Tasks: []*api.Task{next, c.before}, Nodes: nodes}, epoch)
-		until := s.slots[0].stopsUntil(next)
+		s := snapshot.New(View{Service: serviceOf(1), Tasks: []*api.Task{next, c.before}, Nodes: nodes}, epoch)
+		until := s.Tasks[0].StopsUntil()
 		if got := max(until.Sub(epoch), 0); got != c.want {
 			t.Errorf("%s: waits %v, want %v", name, got, c.want)
 		}
-		if changes, _ := (restartPlanner{s}).plan(); len(changes) != 0 != (c.want == 0) {
+		if changes, _ := planWith(planRestarts, s.View); len(changes) != 0 != (c.want == 0) {
 			t.Errorf("%s: planned %+v", name, changes)
 		}
-		if at, _ := s.slots[0].startDeadline(next, epoch); at.IsZero() != (c.want != 0) {
+		if at, _ := s.Tasks[0].StartDeadline(); at.IsZero() != (c.want != 0) {
 			t.Errorf("%s: has a start deadline although it is still waiting: %v", name, at)
 		}
 	}
 	// A second order to stop keeps the time of the first.
-	if got := remove(stoppingTask(1, "n1", time.Minute), epoch); label(got, LabelStopped) != formatTime(epoch.Add(-time.Minute)) {
+	changes, _ := Plan(View{Service: serviceOf(0), Tasks: []*api.Task{stoppingTask(1, "n1", time.Minute), taskAt(1, "n1", api.TaskStateRunning, time.Hour)}, Nodes: upNodes("n1")}, epoch)
+	if got := changes[0].Update[0]; got.DesiredState != api.TaskStateRemove || label(got, LabelStopped) != formatTime(epoch.Add(-time.Minute)) {
 		t.Errorf("the stop time became %s", label(got, LabelStopped))
 	}
 }
@@ -83,14 +87,14 @@ func TestDeadlineRunsFromTheStop(t *testing.T) {
 	before := stoppingTask(1, "n1", time.Minute)
 	before.Status = api.TaskStatus{State: api.TaskStateShutdown, Timestamp: timestamp(epoch.Add(-10 * time.Second))}
 	next := taskAt(1, "n1", api.TaskStatePreparing, 2*time.Minute)
-	s := newSnapshot(View{Service: serviceOf(1), Tasks: []*api.Task{next, before}, Nodes: upNodes("n1")}, epoch)
-	if at, limit := s.slots[0].startDeadline(next, epoch); limit != PrepareLimit || at.Sub(epoch) != PrepareLimit-10*time.Second {
+	s := snapshot.New(View{Service: serviceOf(1), Tasks: []*api.Task{next, before}, Nodes: upNodes("n1")}, epoch)
+	if at, limit := s.Tasks[0].StartDeadline(); limit != PrepareLimit || at.Sub(epoch) != PrepareLimit-10*time.Second {
 		t.Errorf("the deadline is %v from now, the limit is %v", at.Sub(epoch), limit)
 	}
 	// A predecessor that ended by itself does not extend the deadline.
 	setLabel(before, LabelStopped, formatTime(epoch.Add(-10*time.Second)))
-	s = newSnapshot(s.View, epoch)
-	if at, _ := s.slots[0].startDeadline(next, epoch); at.Sub(epoch) != PrepareLimit-2*time.Minute {
+	s = snapshot.New(s.View, epoch)
+	if at, _ := s.Tasks[0].StartDeadline(); at.Sub(epoch) != PrepareLimit-2*time.Minute {
 		t.Errorf("the deadline is %v from now, after a task that was not waited for", at.Sub(epoch))
 	}
 }
@@ -98,8 +102,8 @@ func TestDeadlineRunsFromTheStop(t *testing.T) {
 // A new leader does not judge a start by a status from before a power cut.
 func TestDeadlineAfterElection(t *testing.T) {
 	task := taskAt(1, "n1", api.TaskStateStarting, time.Hour)
-	s := newSnapshot(View{Service: serviceOf(1), Tasks: []*api.Task{task}, Nodes: upNodes("n1"), elected: epoch.Add(-time.Second)}, epoch)
-	if at, _ := s.slots[0].startDeadline(task, epoch); at.Sub(epoch) != StartLimit-time.Second {
+	s := snapshot.New(View{Service: serviceOf(1), Tasks: []*api.Task{task}, Nodes: upNodes("n1"), Elected: epoch.Add(-time.Second)}, epoch)
+	if at, _ := s.Tasks[0].StartDeadline(); at.Sub(epoch) != StartLimit-time.Second {
 		t.Errorf("the deadline is %v from now", at.Sub(epoch))
 	}
 }
@@ -110,8 +114,8 @@ func TestDeadlineFollowsThePull(t *testing.T) {
 	task.Status.Timestamp = timestamp(epoch.Add(-time.Minute))
 	for text, want := range map[string]time.Duration{"": PrepareLimit - time.Hour, "still getting the image after 59m0s": PrepareLimit - time.Minute} {
 		task.Status.Err = text
-		s := newSnapshot(View{Service: serviceOf(1), Tasks: []*api.Task{task}, Nodes: upNodes("n1")}, epoch)
-		if at, _ := s.slots[0].startDeadline(task, epoch); at.Sub(epoch) != want {
+		s := snapshot.New(View{Service: serviceOf(1), Tasks: []*api.Task{task}, Nodes: upNodes("n1")}, epoch)
+		if at, _ := s.Tasks[0].StartDeadline(); at.Sub(epoch) != want {
 			t.Errorf("%q: the deadline is %v from now, want %v", text, at.Sub(epoch), want)
 		}
 	}
@@ -142,9 +146,9 @@ func TestEarly(t *testing.T) {
 		}
 		nodes := upNodes("n1", "down")
 		nodes["down"].Status.State = api.NodeStatus_DOWN
-		s := newSnapshot(View{Service: serviceOf(1), Tasks: []*api.Task{x}, Nodes: nodes}, epoch)
-		changes, next := restartPlanner{s}.plan()
-		if got := (restartPlanner{s}).failedBeforeDue(x); got != c.want || got && (len(changes) > 0 || !next.Equal(epoch.Add(10*time.Second))) {
+		s := snapshot.New(View{Service: serviceOf(1), Tasks: []*api.Task{x}, Nodes: nodes}, epoch)
+		changes, next := planWith(planRestarts, s.View)
+		if got := ended(x) && len(changes) == 0 && next.Equal(epoch.Add(10*time.Second)); got != c.want {
 			t.Errorf("%s: early is %t, planned %+v, next pass at %v", name, got, changes, next)
 		}
 	}
@@ -175,8 +179,8 @@ func TestTwoWaitingTasks(t *testing.T) {
 				change(x)
 			}
 		}
-		s := newSnapshot(View{Service: service, Tasks: []*api.Task{next, other}, Nodes: upNodes("n1")}, epoch)
-		if got := !(restartPlanner{s}).blocked(s.slots[0], next); got != c.want {
+		s := snapshot.New(View{Service: service, Tasks: []*api.Task{next, other}, Nodes: upNodes("n1")}, epoch)
+		if got := !blocked(s, s.Tasks[0]); got != c.want {
 			t.Errorf("%s: may start is %t", name, got)
 		}
 	}
@@ -199,7 +203,7 @@ func TestExceeds(t *testing.T) {
 		{api.UpdateConfig_ROLLBACK, 1, 4, 4, false},
 		{api.UpdateConfig_CONTINUE, 0, 4, 4, false},
 	} {
-		if got := (rolloutConfig{action: c.action, ratio: c.ratio}).exceeds(c.failures, c.total); got != c.want {
+		if got := (specs.Config{Action: c.action, Ratio: c.ratio}).Exceeds(c.failures, c.total); got != c.want {
 			t.Errorf("%+v: got %t", c, got)
 		}
 	}
@@ -216,10 +220,10 @@ func TestRestartKeepsOldSpec(t *testing.T) {
 	old := taskAt(1, "n1", api.TaskStateFailed, 0)
 	old.ServiceAnnotations = api.Annotations{Name: "web", Labels: map[string]string{"of": "v1"}}
 	old.Endpoint = &api.Endpoint{Spec: &api.EndpointSpec{Ports: []*api.PortConfig{{TargetPort: 1}}}}
-	s := newSnapshot(View{Service: service, Tasks: []*api.Task{old}, Nodes: upNodes("n1")}, epoch)
-	next := s.again(old, slotKey{number: 1})
+	s := snapshot.New(View{Service: service, Tasks: []*api.Task{old}, Nodes: upNodes("n1")}, epoch)
+	next := s.Again(s.Tasks[0], snapshot.Key{Number: 1})
 	if next.Spec.GetContainer().Image != "v1" || next.ServiceAnnotations.Labels["of"] != "v1" || next.Endpoint.Spec.Ports[0].TargetPort != 1 ||
-		!sameVersion(next.SpecVersion, old.SpecVersion) || next.DesiredState != api.TaskStateReady {
+		!specs.SameVersion(next.SpecVersion, old.SpecVersion) || next.DesiredState != api.TaskStateReady {
 		t.Errorf("wrong successor: %+v", next)
 	}
 	if service.Spec.Task.GetContainer().Image != "v2" || service.SpecVersion.Index != 8 {
@@ -233,7 +237,7 @@ func TestBudgetText(t *testing.T) {
 		"1 attempt": {Max: 1}, "3 attempts in 1m": {Max: 3, Window: time.Minute},
 		"2 attempts in 2h": {Max: 2, Window: 2 * time.Hour}, "2 attempts in 1h0m30s": {Max: 2, Window: time.Hour + 30*time.Second},
 	} {
-		if got := describeBudget(p); got != want {
+		if got := task.DescribeBudget(p); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
@@ -266,7 +270,7 @@ func TestEmptiedSlotOfARolloutIsFilled(t *testing.T) {
 	next, old := stop(taskAt(1, "n1", api.TaskStateShutdown, time.Hour), epoch), stop(taskAt(1, "n1", api.TaskStateShutdown, time.Minute), epoch)
 	old.ID += "-old"
 	withOlderSpec(old)
-	setLabel(next, LabelRollout, string(rolloutOf(service).id))
+	setLabel(next, LabelRollout, rolloutID(service))
 	if changes, _ := Plan(View{Service: service, Tasks: []*api.Task{next, old}, Nodes: upNodes("n1")}, epoch); len(changes) != 1 || len(changes[0].Create) != 1 {
 		t.Errorf("planned %+v", changes)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/taskstate"
+	"satld/orchestrator/internal/task"
 )
 
 // No time passes in this test: every task is placed without a wait.
@@ -80,7 +81,7 @@ func TestWaitingTaskOutlivesItsSpecVersion(t *testing.T) {
 				s.change(change)
 				time.Sleep(time.Minute)
 				s.availability("n1", api.NodeAvailabilityActive)
-				s.await(time.Second, "the reason is current", func() bool { return pendingFor(s.tasks()[0], taskstate.ConstraintsUnmet) })
+				s.await(time.Second, "the reason is current", func() bool { return task.PendingFor(s.tasks()[0], taskstate.ConstraintsUnmet) })
 				s.newLeader()
 				time.Sleep(time.Minute)
 				s.labelNode("n1", "gpu", "true")

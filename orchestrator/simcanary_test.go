@@ -13,6 +13,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/restart"
+	"satld/orchestrator/internal/snapshot"
 	"satld/swarmspec"
 )
 
@@ -47,7 +48,7 @@ func releaseOf(spec *api.TaskSpec) string {
 
 // releases checks that a spec gets ordinary tasks only after a promotion, as long as older ones
 // could run instead. It does not use the planner's own idea of the canary phase.
-func (w *watcher) releases(s *snapshot, after map[string]*api.Task) {
+func (w *watcher) releases(s *snapshot.Snapshot, after map[string]*api.Task) {
 	config, _ := swarmspec.CanariesOf(s.Service.Spec.Annotations.Labels)
 	ordinary := func(t *api.Task) bool { return t.DesiredState <= api.TaskStateRunning && !isCanary(t) && !standsIn(t) }
 	older := false
@@ -63,21 +64,26 @@ func (w *watcher) releases(s *snapshot, after map[string]*api.Task) {
 		switch {
 		case release != releaseOf(&s.Service.Spec.Task):
 			w.violation("task %s of the discarded spec %s is no canary", t.ID, release)
-		case config.Count == 0 || s.rollout.IsRollback() || !older && was == nil:
-		case was == nil || config.PromoteAfter == 0 || !s.sound(was) || s.now.Sub(swarmspec.Time(was.Status.Timestamp)) < config.PromoteAfter:
+		case config.Count == 0 || s.Rollout.IsRollback() || !older && was == nil:
+		case was == nil || config.PromoteAfter == 0 || !isSound(was) || s.Now.Sub(swarmspec.Time(was.Status.Timestamp)) < config.PromoteAfter:
 			w.violation("task %s of %s is no canary, and nothing has promoted it", t.ID, release)
 		}
 	}
 }
 
+// isSound reports whether a task serves, or would if it were not a canary.
+func isSound(t *api.Task) bool {
+	return serving(t) || t.Status.State == api.TaskStateRunning && isCanary(t) && condition.Of(t).Traffic() == condition.Standby
+}
+
 // successor checks what a task that follows a failed one says about delay and budget.
-func (w *watcher) successor(s *snapshot, sl *slot, t *api.Task) {
+func (w *watcher) successor(s *snapshot.Snapshot, sl *snapshot.Slot, t *api.Task) {
 	// Twice, because its predecessor may have been a stand-in that failed before it was due.
-	if p := restart.PolicyOf(t); labelTime(t, LabelDue).After(s.now.Add(2 * max(p.Delay, p.Backoff.Max))) {
+	if p := restart.PolicyOf(t); labelTime(t, LabelDue).After(s.Now.Add(2 * max(p.Delay, p.Backoff.Max))) {
 		w.violation("task %s is due after the longest delay", t.ID)
 	}
-	for _, o := range sl.tasks {
-		if was := w.before[o.ID]; was != nil && was.DesiredState <= api.TaskStateRunning && o.DesiredState > api.TaskStateRunning && excused(o) &&
+	for _, o := range stored(sl.Tasks) {
+		if was := w.before[o.ID]; was != nil && was.DesiredState <= api.TaskStateRunning && o.DesiredState > api.TaskStateRunning && condition.Of(o).Excused() &&
 			releaseOf(&o.Spec) == releaseOf(&t.Spec) &&
 			(tallyOf(t).Count > tallyOf(o).Count || label(t, LabelFailed) != label(was, LabelFailed)) {
 			w.violation("the excused failure of task %s has counted", o.ID)

@@ -12,6 +12,7 @@ import (
 
 	"satld/internal/model/revision"
 	"satld/internal/store/storepeek"
+	"satld/orchestrator/internal/snapshot"
 	"satld/swarmspec"
 )
 
@@ -82,7 +83,7 @@ func (s *sim) deploy(rng *rand.Rand, image string) {
 }
 
 // migrated checks that no image replaces another one before its migration has completed, except in a rollback.
-func (w *watcher) migrated(s *snapshot, after map[string]*api.Task) {
+func (w *watcher) migrated(s *snapshot.Snapshot, after map[string]*api.Task) {
 	m := w.s.migrations.Load()
 	if m == nil {
 		return
@@ -98,7 +99,7 @@ func (w *watcher) migrated(s *snapshot, after map[string]*api.Task) {
 	for _, t := range w.before {
 		started = started || t.DesiredState == api.TaskStateRunning
 	}
-	if image := s.Service.Spec.Task.GetContainer().Image; s.rollout.IsRollback() || !started {
+	if image := s.Service.Spec.Task.GetContainer().Image; s.Rollout.IsRollback() || !started {
 		m.allowed.Store(image, true)
 	}
 	for _, t := range after {

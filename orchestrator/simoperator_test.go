@@ -8,6 +8,8 @@ import (
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/orchestrator/internal/view"
 )
 
 // simSpec returns the spec of a service, modified by change.
@@ -86,7 +88,7 @@ func (s *sim) down(id string) {
 func (s *sim) up(id string) {
 	s.update(func(tx store.Tx) error { // as the dispatcher does
 		n := store.GetNode(tx, id)
-		if isDown(n) {
+		if view.IsDown(n) {
 			for _, t := range Recall(tx, id, time.Now()) {
 				if err := store.UpdateTask(tx, t); err != nil {
 					return err

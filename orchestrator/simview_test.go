@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/store/storepeek"
+	"satld/orchestrator/internal/view"
 )
 
 func (s *sim) service() (svc *api.Service) {
@@ -109,6 +110,6 @@ func versionOf(t *api.Task) uint64 {
 }
 
 func (s *sim) view() (v View) {
-	s.store.View(func(tx store.ReadTx) { v = viewOf(tx, "web", "") })
+	s.store.View(func(tx store.ReadTx) { v = view.Of(tx, "web", "") })
 	return v
 }

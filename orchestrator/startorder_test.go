@@ -116,9 +116,7 @@ func TestHealthy(t *testing.T) {
 		{"job runs", job, []*api.Task{completed, working}, false},
 		{"job runs again", again, []*api.Task{completed, other}, false},
 	} {
-		waiting := &api.Service{Spec: simSpec(1, labels(LabelAfter, "other"))}
-		awaited, _ := awaits(waiting, nil, simNode, func(string) (*api.Service, []*api.Task) { return c.service, c.tasks })
-		if got := len(awaited) == 0; got != c.want {
+		if got := len(awaited(t, serviceOf(1), c.service, c.tasks...)) == 0; got != c.want {
 			t.Errorf("%s: %v", c.name, got)
 		}
 	}

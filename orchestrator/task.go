@@ -4,156 +4,83 @@ package orchestrator
 
 import (
 	"cmp"
-	"fmt"
-	"math"
-	"strings"
 	"time"
 
-	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/healthcheck"
-	"satld/internal/model/condition"
-	"satld/internal/model/restart"
+	"satld/internal/model/jobrun"
+	"satld/internal/model/liveness"
 	"satld/internal/model/taskstate"
-	"satld/swarmspec"
+	"satld/orchestrator/internal/cause"
+	"satld/orchestrator/internal/specs"
+	"satld/orchestrator/internal/task"
 )
 
-// clockSkew is how far a node's clock may differ from the leader's before its
-// timestamps are ignored.
-const clockSkew = time.Minute
+// This file has what other packages read from a task.
 
-// since returns when a task reached its present status. It prefers the node's
-// own timestamp, which stays the same when a new leader hears the status again,
-// unless the node's clock is wrong.
-func since(t *api.Task) time.Time {
-	own, applied := swarmspec.Time(t.Status.Timestamp), swarmspec.Time(t.Status.AppliedAt)
-	if own.IsZero() || !applied.IsZero() && (own.After(applied) || applied.Sub(own) > clockSkew) {
-		return applied
-	}
-	return own
-}
-
-func createdAt(t *api.Task) time.Time { return swarmspec.Time(t.Meta.CreatedAt) }
-
-func newestFirst(a, b *api.Task) int {
-	return cmp.Or(createdAt(b).Compare(createdAt(a)), strings.Compare(b.ID, a.ID))
-}
-
-func timestamp(t time.Time) *gogotypes.Timestamp {
-	return &gogotypes.Timestamp{Seconds: t.Unix(), Nanos: int32(t.Nanosecond())}
-}
-
-// ended reports whether a task will never run again.
-func ended(t *api.Task) bool { return t.Status.State > api.TaskStateRunning }
-
-// serving reports whether a task gets traffic: it is RUNNING, so it has passed
-// its probe, and it is not withdrawn.
-func serving(t *api.Task) bool { return condition.Serving(t) }
-
-// withdrawn reports whether a task runs without traffic.
-func withdrawn(t *api.Task) bool { return t.Status.State == api.TaskStateRunning && !serving(t) }
-
-// excused reports whether a task fails, or has failed, while a service that it requires is down. Its
-// node decides that.
-func excused(t *api.Task) bool { return condition.Of(t).Excused() }
-
-// endedByItself reports whether a task ended, successfully or not, and neither
-// its node nor SwarmKit's constraint enforcer was the cause.
-func endedByItself(t *api.Task) bool {
-	switch t.Status.State {
-	case api.TaskStateCompleted, api.TaskStateShutdown:
-		return true
-	case api.TaskStateFailed:
-		return condition.Of(t).Cause != condition.MachineRestarted
-	case api.TaskStateRejected:
-		return condition.Of(t).Cause != condition.Evicted
-	}
-	return false
-}
-
-// stopping reports whether a task was told to stop and may still run on its
-// node. Nothing waits for a task whose node is down or gone.
-func stopping(t *api.Task, n *api.Node) bool {
-	return t.DesiredState > api.TaskStateRunning && t.Status.State >= api.TaskStateAssigned && !ended(t) &&
-		n != nil && !isDown(n)
-}
-
-// stopSlack is how long a stop may take in addition to its long waits: for the
-// announcement to other nodes, the withdrawal, the kill and the reports.
-const stopSlack = time.Minute
-
-// stopBound returns the longest that others wait for a task that was told to
-// stop. Any task may be in a pool, that of its service's virtual IP.
-func stopBound(t *api.Task) time.Duration {
-	drain, _, _ := healthcheck.Drain(t.ServiceAnnotations.Labels) // the API refuses invalid labels
-	return plus(plus(unhealthyStopBound(t), healthcheck.PoolWait), drain)
-}
-
-// unhealthyStopBound returns the longest stop of an unhealthy task, which is not drained.
-func unhealthyStopBound(t *api.Task) time.Duration {
-	grace := 10 * time.Second
-	if c := t.Spec.GetContainer(); c != nil {
-		if g := c.StopGracePeriod; g.GetSeconds() < 0 || g.GetNanos() < 0 { // it never ends
-			return math.MaxInt64
-		}
-		grace = restart.Duration(c.StopGracePeriod, grace)
-	}
-	return plus(stopSlack, grace)
-}
-
-// plus adds two durations that are not negative, without overflow.
-func plus(a, b time.Duration) time.Duration { return a + min(b, math.MaxInt64-a) }
-
-// The fitness of a task, from dead to serving.
-const (
-	fitEnded = iota
-	fitPending
-	fitStarting
-	fitRunning // RUNNING, but withdrawn
-	fitServing
-)
-
-func fitness(t *api.Task) int {
-	switch {
-	case ended(t):
-		return fitEnded
-	case t.Status.State < api.TaskStateStarting:
-		return fitPending
-	case t.Status.State == api.TaskStateStarting:
-		return fitStarting
-	case withdrawn(t):
-		return fitRunning
-	}
-	return fitServing
-}
+// StableAfter is how long a task must run after failures for its slot to have recovered.
+const StableAfter = task.StableAfter
 
 // Name returns the name of a task for messages: "shop_db.1", or the service's name if that is global.
-func Name(t *api.Task) string {
-	if t.Slot == 0 {
-		return t.ServiceAnnotations.Name
+func Name(t *api.Task) string { return task.Name(t) }
+
+// Since returns when a task reached its present status.
+func Since(t *api.Task) time.Time { return task.Since(t) }
+
+// StartedAt returns when a task was due to start. Unlike Since, it stays when the daemon of its node restarts.
+func StartedAt(t *api.Task) time.Time { return task.StartedAt(t) }
+
+// EndedByItself reports whether a task has failed or completed, and neither its node nor the cluster was the cause.
+func EndedByItself(t *api.Task) bool { return task.EndedByItself(t) }
+
+// Served reports whether a task that has ended by itself had passed its probe.
+func Served(t *api.Task) bool { return task.Served(t) }
+
+// FailingSince returns when the series of failures began that a task ends or follows, or zero.
+func FailingSince(t *api.Task) time.Time { return task.FailingSince(t) }
+
+// RestartsCompleted reports whether a task's policy replaces it even after exit code 0.
+func RestartsCompleted(t *api.Task) bool { return task.RestartsCompleted(t) }
+
+// SpecVersion returns the version of the service's spec that a task was made from, or nil.
+func SpecVersion(t *api.Task) *api.Version { return specs.VersionOf(t, new(taskstate.Of(t))) }
+
+// SpecOf returns the spec that a task was made from, without what BindToVolume, PlaceImage and a move add.
+func SpecOf(t *api.Task) *api.TaskSpec { return specs.Of(t, new(taskstate.Of(t))) }
+
+// IsOutdated reports whether a task must be replaced to match its service's spec. A new number of replicas or new
+// update settings do not require that, nor does a new placement that the task's node satisfies. Of the
+// service's labels, only LabelProxyProtocol does.
+func IsOutdated(t *api.Task, service *api.Service, node *api.Node) bool {
+	return specs.IsOutdated(t, service, node)
+}
+
+// Allows reports whether the constraints of a placement, which may be nil, allow a node.
+func Allows(p *api.Placement, n *api.Node) bool { return specs.Allows(p, n) }
+
+// PlaceImage returns a task that runs only where its image can: t, or a changed copy. freebsd says that there are FreeBSD nodes.
+func PlaceImage(t *api.Task, freebsd bool) *api.Task { return specs.PlaceImage(t, freebsd) }
+
+// ErrorOf returns a task's error for users. The scheduler's own text does not know about volumes and linux(4).
+func ErrorOf(t *api.Task) string {
+	if _, why := VolumeWait(t); why != "" {
+		return why
 	}
-	return fmt.Sprintf("%s.%d", t.ServiceAnnotations.Name, t.Slot)
+	state := taskstate.Of(t)
+	return cmp.Or(nodeError(t, &state), specs.PlatformWait(t), t.Status.Err, drainError(t, &state))
 }
 
-// stop returns a copy of a task that is told to stop.
-func stop(t *api.Task, now time.Time) *api.Task {
-	t = taskstate.With(t, func(state *taskstate.State) { state.Stop.OrderedAt = now })
-	t.DesiredState = api.TaskStateShutdown
-	return t
-}
-
-// remove returns a copy of a task that is to be deleted once it has ended.
-func remove(t *api.Task, now time.Time) *api.Task {
-	if toldToStop(t) {
-		t = t.Copy() // it keeps the time of the first order
-	} else {
-		t = stop(t, now)
+// nodeError returns why a task has given up its slot for a cause outside its program, or "".
+func nodeError(t *api.Task, state *taskstate.State) string {
+	switch {
+	case liveness.Absent(t) && !state.Stop.OrderedAt.IsZero(): // see Recall
+		return "it was replaced, and stays until another task serves"
+	case liveness.Absent(t):
+		return "its node is down"
+	case task.ToldToStop(t) && state.Stop.Misplaced:
+		return cause.Misplaced.String()
+	case state.Stop.Evicted:
+		return cause.Evicted.String()
 	}
-	t.DesiredState = api.TaskStateRemove
-	return t
-}
-
-func sameVersion(a, b *api.Version) bool {
-	return a != nil && b != nil && *a == *b
+	return jobrun.Interruption(t)
 }

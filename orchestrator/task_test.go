@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
+	"satld/orchestrator/internal/task"
 )
 
 // A successor waits for all that comes before the old task's end, so that the two never run together.
@@ -20,8 +21,8 @@ func TestStopBound(t *testing.T) {
 		"5m":          490 * time.Second,
 		"2562047h47m": math.MaxInt64,
 	} {
-		task := &api.Task{ServiceAnnotations: api.Annotations{Labels: map[string]string{healthcheck.LabelDrain: drain}}}
-		if got := stopBound(task); got != want {
+		x := &api.Task{ServiceAnnotations: api.Annotations{Labels: map[string]string{healthcheck.LabelDrain: drain}}}
+		if got := task.StopBound(x); got != want {
 			t.Errorf("drain %q: %v, want %v", drain, got, want)
 		}
 	}

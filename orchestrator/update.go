@@ -15,29 +15,35 @@ import (
 	"satld/internal/model/revision"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
+	"satld/orchestrator/internal/rollout"
+	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/internal/specs"
+	"satld/orchestrator/internal/task"
+	"satld/orchestrator/internal/view"
 	"satld/swarmspec"
 )
 
 // StoreUpdate writes the result of SwarmKit's update of a service, corrected and with its revision. SwarmKit forgets
 // the state of a rollout at each update, and makes the old spec the target of a rollback, whatever became of it.
 // If the update changes nothing, StoreUpdate writes nothing, and sets updated to the stored service.
-func StoreUpdate(tx store.Tx, updated *api.Service, kind api.UpdateServiceRequest_Rollback, now time.Time) error {
-	v := viewOf(tx, updated.ID, "")
+func StoreUpdate(tx store.Tx, updated *api.Service, kind api.UpdateServiceRequest_Rollback, now time.Time) (err error) {
+	defer judgeUpdate(tx, updated, kind, now)(&err)
+	v := view.Of(tx, updated.ID, "")
 	if v.Service == nil || v.Service.Meta.Version != updated.Meta.Version {
 		return store.ErrSequenceConflict
 	}
 	if kind == revision.Restore {
 		updated.UpdateStatus = rolloutstate.State{Phase: rolloutstate.RollingBack, Trigger: rolloutstate.Requested, StartedAt: now}.Status()
 	}
-	u := update{snapshot: newSnapshot(v, now), next: updated, back: kind != api.UpdateServiceRequest_NONE}
-	u.carryReplicaID(&updated.Spec, u.back)
-	u.history = u.revisions()
-	if !managed(updated) {
+	u := update{Snapshot: snapshot.New(v, now), next: updated, back: kind != api.UpdateServiceRequest_NONE}
+	rollout.CarryReplicaID(u.Snapshot, &updated.Spec, u.back)
+	u.history = rollout.Revisions(u.Snapshot)
+	if !specs.Managed(updated) {
 		return u.storeJob(tx, kind)
 	}
 	if kind != api.UpdateServiceRequest_PREVIOUS && u.needless() {
 		*updated = *v.Service.Copy()
-		if !u.rollout.IsRollback() {
+		if !u.Rollout.IsRollback() {
 			return nil
 		}
 		updated.UpdateStatus = nil // clients would take the rollback for the outcome of their update
@@ -57,11 +63,11 @@ func StoreUpdate(tx store.Tx, updated *api.Service, kind api.UpdateServiceReques
 // Replaces reports whether an update of a service to a spec would replace any of its tasks, provided that
 // nodes accept new limits in place. Those of a stopped or crashed service count if it runs again.
 func Replaces(tx store.ReadTx, s *api.Service, spec *api.ServiceSpec) bool {
-	v := viewOf(tx, s.ID, "")
-	if !managed(s) {
+	v := view.Of(tx, s.ID, "")
+	if !specs.Managed(s) {
 		return startsRun(v, spec, false)
 	}
-	wanted := slices.DeleteFunc(slices.Clone(v.Tasks), toldToStop)
+	wanted := slices.DeleteFunc(slices.Clone(v.Tasks), task.ToldToStop)
 	staysEmpty := spec.GetReplicated() != nil && spec.GetReplicated().Replicas == 0
 	if len(wanted) == 0 && !staysEmpty {
 		last := swarm.NewTask(nil, s, 0, "")
@@ -69,55 +75,55 @@ func Replaces(tx store.ReadTx, s *api.Service, spec *api.ServiceSpec) bool {
 		wanted = append(wanted, last)
 	}
 	return slices.ContainsFunc(wanted, func(t *api.Task) bool {
-		return IsOutdated(resized(t, &spec.Task), &api.Service{Spec: *spec}, v.Nodes[t.NodeID])
+		return IsOutdated(specs.Resized(t, &spec.Task), &api.Service{Spec: *spec}, v.Nodes[t.NodeID])
 	})
 }
 
 // update is a client's change of a service.
 type update struct {
-	*snapshot // before it
-	history   revision.History
-	next      *api.Service
-	back      bool // a rollback
+	*snapshot.Snapshot // before it
+	history            revision.History
+	next               *api.Service
+	back               bool // a rollback
 }
 
 // needless reports whether a stack's deploy repeats the spec, and there is nothing to try again. An unchanged spec is Docker's
 // way to resume a paused update, and to give failing tasks a new budget. Outside stacks,
 // clients expect a new version from each update.
 func (u update) needless() bool {
-	if !stacked(u.Service) || !reflect.DeepEqual(u.Service.Spec, u.next.Spec) {
+	if !specs.Stacked(u.Service) || !reflect.DeepEqual(u.Service.Spec, u.next.Spec) {
 		return false
 	}
-	if u.rollout.Paused() || u.rollout.Phase == rolloutstate.RollingBack {
+	if u.Rollout.Paused() || u.Rollout.Phase == rolloutstate.RollingBack {
 		return false
 	}
-	return !slices.ContainsFunc(u.slots, u.needsRetry)
+	return !slices.ContainsFunc(u.Slots, u.needsRetry)
 }
 
 // needsRetry reports whether a slot has given up on the service's spec, or keeps failing with it.
-func (u update) needsRetry(sl *slot) bool {
-	t := sl.last()
-	if t == nil || u.outdated[t.ID] {
+func (u update) needsRetry(sl *snapshot.Slot) bool {
+	t := sl.Last()
+	if t == nil || t.Outdated {
 		return false
 	}
-	own := &u.stateOf(t).Restart
+	own := &t.State.Restart
 	if t.Status.State == api.TaskStateCompleted && own.End != taskstate.NoEnd {
 		return false // it was meant to run once
 	}
 	if own.Final() {
 		return true
 	}
-	failing := !serving(t) && !FailingSince(t).IsZero()
-	return failing && !u.rollout.Active()
+	failing := !t.Serves() && !FailingSince(t.Task).IsZero()
+	return failing && !u.Rollout.Active()
 }
 
 // continues reports whether the update leaves the tasks of an unfinished rollout as they are.
 func (u update) continues() bool {
-	if u.back || !managed(u.Service) {
+	if u.back || !specs.Managed(u.Service) {
 		return false
 	}
-	aboutToBegin := u.rollout.Phase == rolloutstate.NotBegun && len(u.outdated) > 0
-	unfinished := u.rollout.Unfinished() || aboutToBegin
+	aboutToBegin := u.Rollout.Phase == rolloutstate.NotBegun && u.Tasks.Any(func(t *snapshot.Task) bool { return t.Outdated })
+	unfinished := u.Rollout.Unfinished() || aboutToBegin
 	return unfinished && sameTasks(u.Service, &u.next.Spec)
 }
 
@@ -134,26 +140,24 @@ func (u update) noteFailure() {
 
 // abandonedFailure reports whether the rollout that the update abandons counts as failed, and why.
 func (u update) abandonedFailure() (why string, failed bool) {
-	if t := firstOf(u.Tasks, u.failedWithSpec); t != nil {
-		return describe(t), true
+	// It may have failed in any rollout of this spec, also in one before a retry.
+	hasFailed := func(t *snapshot.Task) bool {
+		return t.State.Rollout.Failed() && snapshot.Explained(t) && !t.HasOlderSpec()
 	}
-	if !u.rollout.Active() || slices.ContainsFunc(u.Tasks, u.worked) {
+	if t := u.Tasks.First(hasFailed); t != nil {
+		return task.Describe(t.Task), true
+	}
+	if !u.Rollout.Active() || u.Tasks.Any(func(t *snapshot.Task) bool { return rollout.Worked(u.Snapshot, t) }) {
 		return "", false
 	}
-	if u.rollout.HeldByJob() {
-		return "it was replaced while it waited for job " + u.rollout.Job + ": " + u.rollout.Detail, true
+	if u.Rollout.HeldByJob() {
+		return "it was replaced while it waited for job " + u.Rollout.Job + ": " + u.Rollout.Detail, true
 	}
-	age := u.now.Sub(u.rollout.StartedAt)
+	age := u.Now.Sub(u.Rollout.StartedAt)
 	if age <= abandonedAfter {
 		return "", false
 	}
-	return "it was replaced after " + shortDuration(age.Round(time.Second)) + ", before any of its tasks had served", true
-}
-
-// failedWithSpec reports whether a task of the service's spec has failed in any rollout, also in one before a retry.
-func (u update) failedWithSpec(t *api.Task) bool {
-	failed := u.stateOf(t).Rollout.Failed() && u.explained(t)
-	return failed && !u.isOutdated(t)
+	return "it was replaced after " + task.ShortDuration(age.Round(time.Second)) + ", before any of its tasks had served", true
 }
 
 // abandonedAfter is how long a rollout may go without a serving task, and still be merely superseded by the next update.
@@ -161,15 +165,15 @@ const abandonedAfter = 5 * time.Second
 
 // carryStatus lets a hold last until its promotion, and keeps scaling from resuming a failed update.
 func (u update) carryStatus() {
-	hasFailed := u.rollout.IsRollback() || u.rollout.Paused()
+	hasFailed := u.Rollout.IsRollback() || u.Rollout.Paused()
 	leavesRollout := u.continues() && besideRollout(u.Service, &u.next.Spec)
-	awaitsJob := u.rollout.HeldByJob() // a new start would make the job look like that of an earlier deploy
+	awaitsJob := u.Rollout.HeldByJob() // a new start would make the job look like that of an earlier deploy
 	if leavesRollout && (hasFailed || awaitsJob) {
 		u.next.UpdateStatus = u.Service.UpdateStatus
 		return
 	}
-	if u.canaries.holds && !u.back {
-		u.next.UpdateStatus = beginCanaries(rolloutstate.State{StartedAt: u.now}).Status()
+	if u.Canaries.Holds && !u.back {
+		u.next.UpdateStatus = rollout.Beginning(u.Snapshot).Status()
 	}
 }
 
@@ -179,7 +183,7 @@ func (u update) carryPrevious(kind api.UpdateServiceRequest_Rollback) {
 	rejected := current.Outcome == revision.Failed || current.Outcome == revision.Holding
 	toPrevious := kind == api.UpdateServiceRequest_PREVIOUS
 	if rejected && u.back {
-		spec, version := fallback(old, u.history)
+		spec, version := specs.Fallback(old, u.history)
 		returnsToFallback := spec != nil && revision.Same(spec, &u.next.Spec)
 		noTarget := spec == nil || toPrevious
 		if noTarget || returnsToFallback { // as after an automatic rollback
@@ -192,13 +196,13 @@ func (u update) carryPrevious(kind api.UpdateServiceRequest_Rollback) {
 		return // SwarmKit's result is right
 	}
 	repeated := revision.Same(&old.Spec, &u.next.Spec) && reflect.DeepEqual(old.Spec.Mode, u.next.Spec.Mode)
-	continuesUpdate := u.continues() && !u.rollout.IsRollback()
+	continuesUpdate := u.continues() && !u.Rollout.IsRollback()
 	if repeated || continuesUpdate {
 		u.next.PreviousSpec, u.next.PreviousSpecVersion = old.PreviousSpec, old.PreviousSpecVersion
 		return
 	}
 	if rejected || u.needsStable() {
-		u.next.PreviousSpec, u.next.PreviousSpecVersion = fallback(old, u.history)
+		u.next.PreviousSpec, u.next.PreviousSpecVersion = specs.Fallback(old, u.history)
 	}
 }
 
@@ -209,7 +213,7 @@ func (u update) needsStable() bool {
 	if stable == nil || u.history.Current().Outcome != revision.RollingOut {
 		return false
 	}
-	if wantsCanaries(&u.next.Spec) {
+	if specs.WantsCanaries(&u.next.Spec) {
 		return true
 	}
 	return !swarmspec.SameVirtualIPs(stable.Spec, &u.Service.Spec) && !swarmspec.SameVirtualIPs(stable.Spec, &u.next.Spec)
@@ -243,7 +247,7 @@ func (u update) beginAtOnce() {
 	if u.next.UpdateStatus != nil {
 		return // it has begun
 	}
-	if previous == nil || !managed(u.next) {
+	if previous == nil || !specs.Managed(u.next) {
 		return
 	}
 	sameAddresses := reflect.DeepEqual(previous.Task.Networks, spec.Task.Networks) && reflect.DeepEqual(previous.Endpoint, spec.Endpoint)
@@ -252,21 +256,20 @@ func (u update) beginAtOnce() {
 	}
 	after := u.View
 	after.Service = u.next
-	r := newRolloutPlanner(newSnapshot(after, u.now))
-	if r.mustBegin() {
-		u.next.UpdateStatus = r.begin().Service.UpdateStatus
+	if s := snapshot.New(after, u.Now); rollout.MustBegin(s) {
+		u.next.UpdateStatus = rollout.Beginning(s).Status()
 	}
 }
 
 // record returns the history after the update.
 func (u update) record() revision.History {
 	before := *u.history.Current()
-	h := u.history.Follow(u.next, u.now)
+	h := u.history.Follow(u.next, u.Now)
 	current := h.Current()
 	if current.Outcome == revision.Completed {
 		return h
 	}
-	if !managed(u.Service) || u.rollout.Paused() {
+	if !specs.Managed(u.Service) || u.Rollout.Paused() {
 		// It may yet work, and until then its tasks or its status tell.
 		current.Outcome, current.Reason = revision.RollingOut, ""
 		return h
@@ -286,12 +289,7 @@ func besideRollout(old *api.Service, spec *api.ServiceSpec) bool {
 		return false
 	}
 	next := &api.Service{Spec: *spec, UpdateStatus: old.UpdateStatus}
-	return before[swarmspec.LabelCanaries] == after[swarmspec.LabelCanaries] && rolloutOf(old).config == rolloutOf(next).config
-}
-
-func wantsCanaries(spec *api.ServiceSpec) bool {
-	config, _ := swarmspec.CanariesOf(spec.Annotations.Labels) // the API refuses invalid labels
-	return config.Count > 0
+	return before[swarmspec.LabelCanaries] == after[swarmspec.LabelCanaries] && specs.RolloutConfig(old) == specs.RolloutConfig(next)
 }
 
 // sameTasks reports whether a running task of a service also matches another spec.

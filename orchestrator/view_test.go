@@ -7,6 +7,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/orchestrator/internal/view"
 )
 
 // TestTasksOfDownNodes checks that tasks on a node that is down are replaced, unless
@@ -32,7 +34,7 @@ func TestTasksOfDownNodes(t *testing.T) {
 	for leader, replaced := range map[string]bool{"n1": false, "n2": true} {
 		var all map[string]View
 		var one View
-		s.View(func(tx store.ReadTx) { all, one = allViews(tx, leader), viewOf(tx, "web", leader) })
+		s.View(func(tx store.ReadTx) { all, one = view.All(tx, leader), view.Of(tx, "web", leader) })
 		for _, v := range []View{one, all["web"]} {
 			if changes, _ := Plan(v, epoch); len(changes) > 0 != replaced {
 				t.Errorf("leader %s: planned %d changes: %+v", leader, len(changes), changes)

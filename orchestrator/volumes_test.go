@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/orchestrator/internal/view"
 	"satld/swarmspec"
 )
 
@@ -134,7 +135,7 @@ func TestDirectoryHoldsTasks(t *testing.T) {
 		if got := s.perNode("n1", "n2"); got != "n1:2 n2:0 " {
 			t.Errorf("the tasks have moved: %s", got)
 		}
-		if canMove(&api.Service{Spec: movable(2)}, s.serving()[0], map[string]*api.Node{"n2": {ID: "n2"}}) {
+		if view.CanMove(&api.Service{Spec: movable(2)}, s.serving()[0], map[string]*api.Node{"n2": {ID: "n2"}}) {
 			t.Error("a drain would move the task")
 		}
 	})

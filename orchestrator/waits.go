@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/taskstate"
+	"satld/orchestrator/internal/task"
 )
 
 // DelayText describes what delays a task that has not started, such as "restart
@@ -27,7 +28,7 @@ func DelayText(t *api.Task, now time.Time) string {
 		return ""
 	}
 	then := "starts"
-	if ended(t) {
+	if task.Ended(t) {
 		then = "next try"
 	}
 	what := "restart delay"
