@@ -34,10 +34,8 @@ const (
 
 // planMoves moves tasks to nodes that have fewer, such as one that has returned. One task moves at a time in the whole cluster.
 func planMoves(s *snapshot.Snapshot) (intents []intent.Intent) {
-	for t := range s.Live() {
-		if t.Moves() {
-			intents = append(intents, continueMove(s, t))
-		}
+	for _, t := range s.Live.Only((*snapshot.Task).Moves) {
+		intents = append(intents, continueMove(s, t))
 	}
 	if len(intents) > 0 || s.Balance == nil {
 		return intents
@@ -142,7 +140,7 @@ func strands(s *snapshot.Snapshot, own map[string]int, t *snapshot.Task, to stri
 	if own[t.NodeID] > 1 || len(t.Networks) == 0 {
 		return false
 	}
-	cuts := placement.CutsOf(slices.Collect(maps.Values(s.Nodes)))
+	cuts := s.Cuts()
 	others := slices.DeleteFunc(slices.Collect(maps.Keys(own)), func(id string) bool { return id == t.NodeID })
 	return cuts.Stranded(others, to) > cuts.Stranded(others, t.NodeID)
 }

@@ -37,7 +37,7 @@ func DrainDeadline(labels map[string]string) (time.Duration, error) {
 
 // planDrainMarks records on tasks when their drain began. At its deadline, they count as lost.
 func planDrainMarks(s *snapshot.Snapshot) (intents []intent.Intent) {
-	for t := range s.Live() {
+	for _, t := range s.Live {
 		if t.MayLinger() {
 			intents = append(append(intents, intent.MarkDrain(s, t)...), intent.Wait(t.DrainEnd()))
 		} else if !t.Has(cause.Drain) {
@@ -154,7 +154,7 @@ func replacedAnyway(s *snapshot.Snapshot, t *snapshot.Task) bool {
 
 // planShutdowns tells nodes that shut down which of their tasks need not wait for a stand-in.
 func planShutdowns(s *snapshot.Snapshot) (intents []intent.Intent) {
-	for t := range s.Live() {
+	for _, t := range s.Live {
 		waits := t.Has(cause.Shutdown) && t.Lingers
 		if !waits || t.State.Drain.Stays {
 			continue

@@ -31,7 +31,7 @@ func planReplicaIDs(s *snapshot.Snapshot) (intents []intent.Intent) {
 		return nil
 	}
 	number := s.IdentifiedSlot()
-	for t := range s.Live() {
+	for _, t := range s.Live {
 		if t.Slot.Number != number || replica.Of(t.Task) != "" {
 			continue
 		}
@@ -48,7 +48,7 @@ func planReplicaIDs(s *snapshot.Snapshot) (intents []intent.Intent) {
 
 // planProbeFit passes what is known about the probe of the image to the live tasks that know less.
 func planProbeFit(s *snapshot.Snapshot) (intents []intent.Intent) {
-	for t := range s.Live() {
+	for _, t := range s.Live {
 		if labels := t.ServiceAnnotations.Labels; facts.FitIn(labels).Optional() && s.ProbeFit().Overrules(labels) {
 			informed := t.Edit()
 			informed.ServiceAnnotations.Labels = s.ProbeFit().Put(labels)
@@ -92,7 +92,7 @@ func lasted(t *api.Task) bool {
 func planLabels(s *snapshot.Snapshot) (intents []intent.Intent) {
 	want, ofAll := s.WithDefaults(s.Service.Spec.Annotations.Labels), append(healthcheck.LiveLabels(), LabelMaxDelay, LabelResetAfter)
 	ofCurrent := append(slices.Clone(ofAll), depends.LabelCompose, facts.Label)
-	for t := range s.Live() {
+	for _, t := range s.Live {
 		liveLabels := ofCurrent
 		if t.Outdated {
 			liveLabels = ofAll // an old version keeps its own dependencies
@@ -123,10 +123,7 @@ func planLabels(s *snapshot.Snapshot) (intents []intent.Intent) {
 func planLimits(s *snapshot.Snapshot) (intents []intent.Intent) {
 	free, wanted := view.Room{}, specs.Limits(&s.Service.Spec.Task)
 	maps.Copy(free, s.Free)
-	for t := range s.Live() {
-		if !t.Runs() {
-			continue
-		}
+	for _, t := range s.Live.Only((*snapshot.Task).Runs) {
 		own := &t.State.Resize
 		if own.Previous != nil && condition.Of(t.Task).Cause == condition.LimitsRefused {
 			intents = append(intents, restoreLimits(t))

@@ -20,6 +20,7 @@ import (
 	"satld/internal/store/storewatch"
 	"satld/internal/util/loop"
 	"satld/orchestrator/internal/intent"
+	"satld/orchestrator/internal/placement"
 	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
 )
@@ -288,4 +289,10 @@ func (o *Orchestrator) MayReplace(ctx context.Context, taskID string) (bool, err
 		return false, fmt.Errorf("grant the replacement of task %s: %w", taskID, err)
 	}
 	return may, nil
+}
+
+// RunScheduler assigns tasks to nodes until ctx is done.
+func RunScheduler(ctx context.Context, s *store.MemoryStore) error {
+	placement.Run(ctx, s)
+	return nil
 }

@@ -73,11 +73,12 @@ const (
 	never
 )
 
+var replacing = [...]cause.Cause{cause.Update, cause.Canary, cause.Drain, cause.Shutdown, cause.Relief, cause.Rebalance, cause.Absence}
+
 // kinds has the goals for each cause. The API refuses canaries and rebalancing for some kinds, but the leader must cope.
 var kinds = map[string]struct {
-	spec api.ServiceSpec
-	// update, canary, drain, shutdown, relief, rebalancing, absence
-	goals [cause.Absence]goal
+	spec  api.ServiceSpec
+	goals [len(replacing)]goal
 }{
 	"start-first":         {specWith(2, withPresetOrder), [...]goal{proved, proved, proved, proved, proved, proved, proved}},
 	"single, start-first": {specWith(1, withPresetOrder), [...]goal{proved, proved, proved, proved, proved, proved, proved}},
@@ -111,7 +112,7 @@ var obstacles = map[string]obstacle{
 
 // provoke gives the leader a cause to replace a task.
 func (s *sim) provoke(why cause.Cause, old *api.Task) {
-	if why > cause.Canary && traits.OfTask(old).Pinned() { // the allocator keeps it from other nodes
+	if why.Rules().Successor != cause.InRollout && traits.OfTask(old).Pinned() { // the allocator keeps it from other nodes
 		s.mu.Lock()
 		s.held = map[uint64]bool{old.Slot: true}
 		s.mu.Unlock()
@@ -181,11 +182,11 @@ func (s *sim) goalAtStop(why cause.Cause, old *api.Task) goal {
 // Each cause meets each kind of service, and each reason why a successor cannot start.
 func TestEveryReplacement(t *testing.T) {
 	for kindName, kind := range kinds {
-		for why := cause.Update; why <= cause.Absence; why++ {
+		for i, why := range replacing {
 			for obstacleName, o := range obstacles {
 				t.Run(fmt.Sprintf("%s/%v/%s", kindName, why, obstacleName), func(t *testing.T) {
 					t.Parallel()
-					checkReplacement(t, kind.spec, why, o, kind.goals[why-cause.Update])
+					checkReplacement(t, kind.spec, why, o, kind.goals[i])
 				})
 			}
 		}

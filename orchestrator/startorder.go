@@ -34,7 +34,7 @@ func After(labels map[string]string) (names []string) {
 // InStack returns the full name of a service that another one with these labels refers to.
 // exists reports whether there is a service of that name.
 func InStack(labels map[string]string, name string, exists func(string) bool) string {
-	return specs.InStack(labels, name, exists)
+	return swarmspec.InStack(labels[swarmspec.LabelStack], name, exists)
 }
 
 // AwaitedJob returns the job that an update waits for or is paused by, as LabelAfter names it, and why.
@@ -93,7 +93,7 @@ func waitsItsTurn(s *snapshot.Snapshot, t *snapshot.Task) (waits bool, next time
 
 // isComing reports whether a dependency does not meet its condition yet, but has a task that is about to.
 func isComing(s *snapshot.Snapshot, d depends.Dependency, waited time.Duration) (coming bool) {
-	other := s.Dependency(d)
+	other := view.Named(s.View, d.Name)
 	if other == nil || !specs.Managed(other) {
 		return false
 	}

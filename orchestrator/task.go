@@ -4,6 +4,10 @@ package orchestrator
 
 import (
 	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -14,9 +18,10 @@ import (
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/specs"
 	"satld/orchestrator/internal/task"
+	"satld/swarmspec"
 )
 
-// This file has what other packages read from a task.
+// This file has what other packages read from a task, and what the allocator adds to one.
 
 // StableAfter is how long a task must run after failures for its slot to have recovered.
 const StableAfter = task.StableAfter
@@ -83,4 +88,77 @@ func nodeError(t *api.Task, state *taskstate.State) string {
 		return cause.Evicted.String()
 	}
 	return jobrun.Interruption(t)
+}
+
+// DelayText describes what delays a task that has not started, such as "restart
+// delay, starts in 4s". It returns "" if no delay applies.
+func DelayText(t *api.Task, now time.Time) string {
+	if t.DesiredState >= api.TaskStateRunning {
+		return ""
+	}
+	state := taskstate.Of(t)
+	left := state.Restart.DueAt.Sub(now)
+	if left <= 0 {
+		if len(state.Awaits) > 0 {
+			return "waits until healthy: " + strings.Join(state.Awaits, ", ")
+		}
+		return ""
+	}
+	then := "starts"
+	if task.Ended(t) {
+		then = "next try"
+	}
+	what := "restart delay"
+	if state.Restart.Used.InRow > 1 {
+		what = fmt.Sprintf("back-off after %d failures in a row", state.Restart.Used.InRow)
+	}
+	return fmt.Sprintf("%s, %s in %v", what, then, (left + time.Second - 1).Truncate(time.Second))
+}
+
+// VolumeMounts returns the mounts of a task that need data on its node.
+func VolumeMounts(spec *api.TaskSpec) []api.Mount { return swarmspec.VolumeMounts(spec) }
+
+// DataName returns the name of a task's volume or directory for messages: "volume data" or "directory /srv/data".
+func DataName(name string) string {
+	if path.IsAbs(name) {
+		return "directory " + name
+	}
+	return "volume " + name
+}
+
+// BindToVolume makes a new task run on the node that has its volume.
+func BindToVolume(t *api.Task, name, nodeID, host string) {
+	taskstate.Update(t, func(state *taskstate.State) {
+		if target := state.Rebalance.NodeID; target != "" { // the data overrules the rebalancing
+			p := t.Spec.Placement.Copy()
+			p.Constraints = slices.DeleteFunc(p.Constraints, func(c string) bool { return c == specs.NodeConstraint(target) })
+			t.Spec.Placement = p
+		}
+		specs.BindToNode(t, state, nodeID)
+		state.Volume.Name, state.Volume.NodeID, state.Volume.Hostname = name, nodeID, host
+	})
+}
+
+// VolumeWait returns the volume or directory that keeps a task from getting a node, and why. Both are "" if
+// none does.
+func VolumeWait(t *api.Task) (name, reason string) {
+	if t.Status.Err == "" {
+		return "", ""
+	}
+	volume := taskstate.Of(t).Volume
+	if t.Status.State == api.TaskStateNew && volume.Name != "" {
+		return volume.Name, t.Status.Err
+	}
+	if t.Status.State != api.TaskStatePending || volume.NodeID == "" {
+		return "", ""
+	}
+	reason = fmt.Sprintf("%s is on node %s, which cannot take the task: %s", DataName(volume.Name), volume.Hostname, t.Status.Err)
+	if !task.LacksRoom(t) {
+		return volume.Name, reason
+	}
+	reason += "; make room there"
+	if !path.IsAbs(volume.Name) {
+		reason += fmt.Sprintf(", or run `satl volume move %s NODE`", volume.Name)
+	}
+	return volume.Name, reason
 }

@@ -125,7 +125,7 @@ func mayRestartMember(s *snapshot.Snapshot, t *snapshot.Task) bool {
 			present++
 		}
 	}
-	for o := range s.Live() {
+	for _, o := range s.Live {
 		if o.Slot == t.Slot {
 			continue
 		}

@@ -6,36 +6,8 @@ package cause
 // Cause is why a task should go.
 type Cause int
 
-// The causes. The table describes each.
-const (
-	None Cause = iota
-	Update
-	Canary
-	Drain
-	Shutdown
-	Relief
-	Rebalance
-	Absence
-	Recalled
-	NodeLost
-	VolumeLost
-	Misplaced
-	Ineligible
-	Ended
-	Completed
-	Superseded
-	Duplicate
-	Discarded
-	Evicted
-	Surplus
-	Unneeded
-	Unfit
-	FailedSuccessor
-	NodeReturned
-	Interrupted
-	TimedOut
-	ServiceRemoved
-)
+// None is no cause.
+const None Cause = 0
 
 // Rules is a row of the table.
 type Rules struct {
@@ -47,36 +19,46 @@ type Rules struct {
 	OldStops  OldStops
 }
 
-var table = [...]Rules{
-	// With these causes, the old task serves while its successor takes the four steps.
-	Update:    {Text: "slot is updated", Successor: InRollout, Overlap: AsInRollout, Window: RolloutWindow, NoRoom: ShareRoom},
-	Canary:    {Text: "slot gets a canary", Successor: InRollout, Overlap: AsInRollout, Window: RolloutWindow, OldStops: Never},
-	Drain:     {Text: "task leaves a draining node", Successor: StandIn, Overlap: IfStartFirstOrReplicated, Window: DrainWindow, NoRoom: FreePort},
-	Shutdown:  {Text: "task leaves a node that shuts down", Successor: StandIn, Overlap: IfStartFirstOrReplicated, OldStops: OnceProven},
-	Relief:    {Text: "task is unhealthy", Successor: StandIn, Overlap: IfStartFirst, OldStops: OnceProven},
-	Rebalance: {Text: "task moves to another node", Successor: Move, Overlap: UnlessItHasData, Window: WhileOldServes},
-	Absence:   {Text: "absent task is replaced", Overlap: Always},
+// With these causes, the old task serves while its successor takes the four steps.
+var (
+	Update    = define(Rules{Text: "slot is updated", Successor: InRollout, Overlap: AsInRollout, Window: RolloutWindow, NoRoom: ShareRoom})
+	Canary    = define(Rules{Text: "slot gets a canary", Successor: InRollout, Overlap: AsInRollout, Window: RolloutWindow, OldStops: Never})
+	Drain     = define(Rules{Text: "task leaves a draining node", Successor: StandIn, Overlap: IfStartFirstOrReplicated, Window: DrainWindow, NoRoom: FreePort})
+	Shutdown  = define(Rules{Text: "task leaves a node that shuts down", Successor: StandIn, Overlap: IfStartFirstOrReplicated, OldStops: OnceProven})
+	Relief    = define(Rules{Text: "task is unhealthy", Successor: StandIn, Overlap: IfStartFirst, OldStops: OnceProven})
+	Rebalance = define(Rules{Text: "task moves to another node", Successor: Move, Overlap: UnlessItHasData, Window: WhileOldServes})
+	Absence   = define(Rules{Text: "absent task is replaced", Overlap: Always})
+)
 
-	// With these, the task goes at once.
-	Recalled:        {Text: "absent task is replaced"},
-	NodeLost:        {Text: "task's node is lost"},
-	VolumeLost:      {Text: "task's volume is on another node"},
-	Misplaced:       {Text: "assigned node no longer meets constraints"}, // Docker's text
-	Ineligible:      {Text: "node is not eligible"},
-	Ended:           {Text: "task ended"},
-	Completed:       {Text: "new task has completed"},
-	Superseded:      {Text: "update or run is superseded"},
-	Duplicate:       {Text: "slot has two tasks"},
-	Discarded:       {Text: "canary is discarded"},
-	Evicted:         {Text: "another task of the service needs its room on the node"},
-	Surplus:         {Text: "surplus slot"},
-	Unneeded:        {Text: "task is not needed"},
-	Unfit:           {Text: "task is replaced before its start"},
-	FailedSuccessor: {Text: "successor has failed"},
-	NodeReturned:    {Text: "task's node is back"},
-	Interrupted:     {Text: "attempt has ended"},
-	TimedOut:        {Text: "job has timed out"},
-	ServiceRemoved:  {Text: "service was removed"},
+// With these causes, the task goes at once.
+var (
+	Recalled        = define(Rules{Text: "task was replaced, and its order to stop was taken back"})
+	NodeLost        = define(Rules{Text: "task's node is lost"})
+	VolumeLost      = define(Rules{Text: "task's volume is on another node"})
+	Misplaced       = define(Rules{Text: "assigned node no longer meets constraints"}) // Docker's text
+	Ineligible      = define(Rules{Text: "node is not eligible"})
+	Ended           = define(Rules{Text: "task ended"})
+	Completed       = define(Rules{Text: "new task has completed"})
+	Superseded      = define(Rules{Text: "update or run is superseded"})
+	Duplicate       = define(Rules{Text: "slot has two tasks"})
+	Discarded       = define(Rules{Text: "canary is discarded"})
+	Evicted         = define(Rules{Text: "another task of the service needs its room on the node"})
+	Surplus         = define(Rules{Text: "surplus slot"})
+	Unneeded        = define(Rules{Text: "task is not needed"})
+	Unfit           = define(Rules{Text: "task is replaced before its start"})
+	FailedSuccessor = define(Rules{Text: "successor has failed"})
+	NodeReturned    = define(Rules{Text: "task's node is back"})
+	Interrupted     = define(Rules{Text: "attempt has ended"})
+	TimedOut        = define(Rules{Text: "job has timed out"})
+	ServiceRemoved  = define(Rules{Text: "service was removed"})
+)
+
+// table has the rules by cause. A Set has room for 64 of them.
+var table = []Rules{None: {}}
+
+func define(r Rules) Cause {
+	table = append(table, r)
+	return Cause(len(table) - 1)
 }
 
 // Rules returns the row of a cause.

@@ -14,58 +14,6 @@ import (
 	"satld/orchestrator/internal/task"
 )
 
-// lastTasks keeps a service from losing all the tasks that it relies on: those of its highest role.
-//
-// For example, three old tasks are Serving and a new one is OnTrial. Of three stops, two are allowed and rely on the third
-// task. That stays until the new one is proven, which the same write may record.
-//
-// If two tasks are Silent and none serves for certain, both stay: either may be the one that still serves.
-type lastTasks struct {
-	*snapshot.Snapshot
-	taken map[*snapshot.Task]bool // by the stops that were allowed so far
-}
-
-// among returns the tasks of a list that the service still relies on.
-func (l lastTasks) among(tasks snapshot.List) snapshot.List {
-	_, top := l.Relied()
-	return tasks.Only(func(t *snapshot.Task) bool { return t.Role == top && !l.taken[t] })
-}
-
-// successorIn returns the task that a stop leaves in the place of those that it takes, or nil.
-func (l lastTasks) successorIn(stop Stop) *snapshot.Task {
-	_, top := l.Relied()
-	for _, d := range stop.Others {
-		if d.Role() >= max(top, snapshot.OnTrial) {
-			return d.Base
-		}
-	}
-	return nil
-}
-
-// allow reports whether a stop may take some of the tasks. successor may be nil.
-func (l lastTasks) allow(c cause.Cause, taken snapshot.List, successor *snapshot.Task) bool {
-	all, top := l.Relied()
-	othersServe := top > snapshot.Silent && len(l.taken)+len(taken) < len(all)
-	if len(taken) == 0 || successor != nil || othersServe {
-		return true
-	}
-	return mayGoLast(l.Snapshot, taken[0], taken[0].Causes.With(c))
-}
-
-// take records a stop, and reports whether it has ended a task that served for certain.
-func (l lastTasks) take(taken snapshot.List) bool {
-	for _, t := range taken {
-		l.taken[t] = true
-	}
-	return len(taken) > 0 && taken[0].Role > snapshot.Silent
-}
-
-// remaining returns a task that no stop has taken, or nil.
-func (l lastTasks) remaining() *snapshot.Task {
-	all, _ := l.Relied()
-	return all.First(func(t *snapshot.Task) bool { return !l.taken[t] })
-}
-
 // ruling is what a cause says about the stop of the last task.
 type ruling int
 
@@ -96,14 +44,14 @@ var exceptions = [...]struct {
 	{cause.Ineligible, mustLeave},
 }
 
-// mayGoLast reports whether the user has asked for the stop of a task, even if no other serves then. Each cause
-// of the task counts: an update that stops all replicas at once does not wait because one of them is also drained.
-func mayGoLast(s *snapshot.Snapshot, t *snapshot.Task, causes cause.Set) bool {
+// mayGoLast reports whether the user has asked for the stop of a task, even if no other serves then. Beside the cause
+// of the stop, each other one of the task counts: an update that stops all replicas at once does not wait because one of them is also drained.
+func mayGoLast(s *snapshot.Snapshot, t *snapshot.Task, c cause.Cause) bool {
 	if s.Stopped() {
 		return true
 	}
 	for _, e := range exceptions {
-		if !causes.Has(e.cause) {
+		if e.cause != c && !t.Has(e.cause) {
 			continue
 		}
 		if r := e.rule(s, t); r != undecided {

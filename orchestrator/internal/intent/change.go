@@ -93,13 +93,13 @@ func Store(ctx context.Context, s *store.MemoryStore, v view.View, changes []Cha
 }
 
 // apply writes the change in a transaction. It returns errChanged before it
-// writes anything.
+// writes anything. The store sets the version of what it gets, so it gets copies.
 func (c Change) apply(tx store.Tx, v view.View) error {
 	if err := c.holds(tx, v); err != nil {
 		return err
 	}
 	if c.Service != nil {
-		if err := store.UpdateService(tx, shallow(c.Service)); err != nil {
+		if err := store.UpdateService(tx, new(*c.Service)); err != nil {
 			return err
 		}
 	}
@@ -109,12 +109,12 @@ func (c Change) apply(tx store.Tx, v view.View) error {
 		}
 	}
 	for _, t := range c.Update {
-		if err := store.UpdateTask(tx, shallow(t)); err != nil {
+		if err := store.UpdateTask(tx, new(*t)); err != nil {
 			return err
 		}
 	}
 	for _, t := range c.Create {
-		if err := store.CreateTask(tx, shallow(t)); err != nil {
+		if err := store.CreateTask(tx, new(*t)); err != nil {
 			return err
 		}
 	}
@@ -124,12 +124,6 @@ func (c Change) apply(tx store.Tx, v view.View) error {
 		}
 	}
 	return nil
-}
-
-// shallow returns a copy for a write. The store sets its version, and keeps a deep copy of its own.
-func shallow[T any](object *T) *T {
-	c := *object
-	return &c
 }
 
 // holds returns errChanged if the objects that the change is based on have
@@ -145,7 +139,7 @@ func (c Change) holds(tx store.ReadTx, v view.View) error {
 	if v.Service == nil && len(v.Tasks) > 0 && storepeek.Service(tx, v.Tasks[0].ServiceID) != nil {
 		return errChanged
 	}
-	for _, tasks := range [][]*api.Task{c.Update, c.Delete, c.Unchanged, c.majority} {
+	for _, tasks := range [][]*api.Task{c.Update, c.Delete, c.Unchanged} {
 		for _, t := range tasks {
 			now := storepeek.Task(tx, t.ID)
 			if now == nil || now.Meta.Version != t.Meta.Version {

@@ -58,7 +58,7 @@ func ViewOf(v view.View) View {
 	for id, a := range v.Free {
 		out.Free[id] = amount{a.Bytes, a.NanoCPUs}
 	}
-	if out.tx != nil && v.Service != nil && len(view.Jobs(v))+len(v.Awaits) > 0 {
+	if out.tx != nil && v.Service != nil && v.Service.Spec.Annotations.Labels[LabelAfter] != "" {
 		read := viewOf(out.tx, v.Service.ID, "")
 		out.Awaits, out.jobs = read.Awaits, read.jobs
 	}

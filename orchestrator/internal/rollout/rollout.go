@@ -104,12 +104,16 @@ func MustBegin(s *snapshot.Snapshot) bool {
 
 // Beginning returns the first state of a rollout that begins now.
 func Beginning(s *snapshot.Snapshot) rolloutstate.State {
-	state := rolloutstate.State{StartedAt: s.Now}
+	return proceeding(s, rolloutstate.State{StartedAt: s.Now})
+}
+
+// proceeding returns a state in the phase in which the rollout begins, or goes on after a wait.
+func proceeding(s *snapshot.Snapshot, state rolloutstate.State) rolloutstate.State {
 	switch {
 	case s.Rollout.IsRollback():
 		return state.Enter(rolloutstate.RollingBack, "")
 	case s.Canaries.Holds:
-		return beginCanaries(state)
+		return state.Enter(rolloutstate.StartingCanaries, "starting")
 	}
 	return state.Enter(rolloutstate.Updating, "")
 }
@@ -182,8 +186,11 @@ func announceRefusals(s *snapshot.Snapshot, refusals []guard.Refusal) []intent.I
 
 // announceGate keeps the state of an update true to its gate. It returns nothing if it is.
 func announceGate(s *snapshot.Snapshot) []intent.Intent {
+	if !s.Gate.Closed() && s.Rollout.HeldByJob() {
+		return []intent.Intent{announce(s, proceeding(s, s.Rollout.State))}
+	}
 	if !s.Gate.Closed() {
-		return announceOpenGate(s)
+		return nil
 	}
 	state := s.Rollout.Enter(rolloutstate.AwaitingJob, s.Gate.Why)
 	state.Job = s.Gate.Job
@@ -197,15 +204,4 @@ func announceGate(s *snapshot.Snapshot) []intent.Intent {
 		return []intent.Intent{storeState(withFallback(s), state)}
 	}
 	return []intent.Intent{announce(s, state)}
-}
-
-// announceOpenGate resumes an update that a job has held back.
-func announceOpenGate(s *snapshot.Snapshot) []intent.Intent {
-	if !s.Rollout.HeldByJob() {
-		return nil
-	}
-	if s.Canaries.Holds {
-		return []intent.Intent{announce(s, beginCanaries(s.Rollout.State))}
-	}
-	return []intent.Intent{announce(s, s.Rollout.Enter(rolloutstate.Updating, ""))}
 }

@@ -10,12 +10,15 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
 	"satld/internal/model/replica"
+	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/orchestrator/internal/cause"
+	"satld/orchestrator/internal/specs"
 	"satld/orchestrator/internal/task"
+	"satld/orchestrator/internal/view"
 )
 
-// This file has all that decides whether two tasks of a slot may run at the same time.
+// This file has all that decides whether two tasks may run at the same time, and whether they have room for that.
 
 // Overlaps reports whether the successor of a task starts before the task stops. The cause names the rule, and the
 // description of the service (package traits) can overrule it.
@@ -110,7 +113,48 @@ func followsJob(s *Snapshot) bool {
 		if d.Condition == depends.Completed {
 			return true
 		}
-		other := s.Dependency(d)
+		other := view.Named(s.View, d.Name)
 		return other != nil && traits.LifetimeOf(&other.Spec).IsJob()
+	})
+}
+
+// Obstructs reports whether a task holds something on its node that another one waits for.
+func Obstructs(t, waiting *Task) bool {
+	if t.Node == nil || !task.Occupies(t.Task) {
+		return false
+	}
+	boundElsewhere := waiting.NodeID != "" && waiting.NodeID != t.NodeID
+	if boundElsewhere || !specs.Allows(waiting.Spec.Placement, t.Node) {
+		return false
+	}
+	if task.PendingFor(waiting.Task, taskstate.NodeLimitReached) {
+		return true
+	}
+	if task.PendingFor(waiting.Task, taskstate.PortInUse) && sharesHostPort(t.Task, waiting.Task) {
+		return true
+	}
+	return task.PendingFor(waiting.Task, taskstate.NoResources) && t.s.Free.Fits(t.NodeID, specs.Growth(&t.Spec, &waiting.Spec))
+}
+
+func sharesHostPort(a, b *api.Task) bool {
+	return a.Endpoint != nil && b.Endpoint != nil && slices.ContainsFunc(a.Endpoint.Ports, func(p *api.PortConfig) bool {
+		return p.PublishMode == api.PublishModeHost && slices.ContainsFunc(b.Endpoint.Ports, func(q *api.PortConfig) bool {
+			return q.PublishMode == p.PublishMode && q.Protocol == p.Protocol && q.PublishedPort == p.PublishedPort
+		})
+	})
+}
+
+// KeepsSlotEmpty reports whether a task that has not started holds what a slot without a running task waits for.
+func KeepsSlotEmpty(prepared *Task) bool {
+	if prepared.DesiredState != api.TaskStateReady {
+		return false
+	}
+	return slices.ContainsFunc(prepared.s.Slots, func(sl *Slot) bool {
+		others := sl.Live
+		if sl == prepared.Slot {
+			others = others.Without(prepared)
+		}
+		waiting := others.Fittest()
+		return waiting != nil && task.FindsNoNode(waiting.Task) && Obstructs(prepared, waiting)
 	})
 }

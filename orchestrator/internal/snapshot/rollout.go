@@ -71,22 +71,14 @@ func canaryPhaseOf(s *Snapshot) CanaryPhase {
 	if s.Rollout.Phase != rolloutstate.NotBegun && !s.Rollout.Unfinished() {
 		return CanaryPhase{} // the update has completed
 	}
-	hasCanary := false
-	for _, sl := range s.Slots {
-		if s.Rollout.ID != "" && sl.attempted() {
-			return CanaryPhase{} // promoted, even if that task has ended
-		}
-		for _, t := range sl.Live {
-			if t.Outdated {
-				continue
-			}
-			if !t.IsCanary() {
-				return CanaryPhase{} // an ordinary task runs the spec
-			}
-			hasCanary = true
-		}
+	if s.Rollout.ID != "" && slices.ContainsFunc(s.Slots, (*Slot).attempted) {
+		return CanaryPhase{} // promoted, even if that task has ended
 	}
-	return CanaryPhase{Canaries: config, Holds: hasCanary || modelOf(s) != nil}
+	current := s.Live.Only(func(t *Task) bool { return !t.Outdated })
+	if current.Any(func(t *Task) bool { return !t.IsCanary() }) {
+		return CanaryPhase{} // an ordinary task runs the spec
+	}
+	return CanaryPhase{Canaries: config, Holds: len(current) > 0 || modelOf(s) != nil}
 }
 
 // modelOf returns a task of the version that served before the present update: the newest old task or,

@@ -87,7 +87,7 @@ type Slot struct {
 	s *Snapshot
 }
 
-func (s *Snapshot) sortIntoSlots() (slots []*Slot) {
+func (s *Snapshot) sortIntoSlots() {
 	perNode, byKey := specs.PerNode(s.Service), map[Key]*Slot{}
 	for _, t := range s.Tasks {
 		key := Key{Number: t.Task.Slot}
@@ -96,16 +96,16 @@ func (s *Snapshot) sortIntoSlots() (slots []*Slot) {
 		}
 		if byKey[key] == nil {
 			byKey[key] = &Slot{Key: key, s: s}
-			slots = append(slots, byKey[key])
+			s.Slots = append(s.Slots, byKey[key])
 		}
 		byKey[key].add(t)
 	}
-	slices.SortFunc(slots, func(a, b *Slot) int { return a.compare(b.Key) })
-	for _, sl := range slots {
+	slices.SortFunc(s.Slots, func(a, b *Slot) int { return a.compare(b.Key) })
+	for _, sl := range s.Slots {
 		slices.SortFunc(sl.Tasks, NewestFirst)
 		sl.Live = sl.Tasks.Only(func(t *Task) bool { return t.Live })
+		s.Live = append(s.Live, sl.Live...)
 	}
-	return slots
 }
 
 func (sl *Slot) add(t *Task) {

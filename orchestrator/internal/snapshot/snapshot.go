@@ -7,7 +7,6 @@
 package snapshot
 
 import (
-	"iter"
 	"maps"
 	"sync"
 	"time"
@@ -33,6 +32,7 @@ type Snapshot struct {
 
 	Tasks List    // in the order of the view
 	Slots []*Slot // those that have tasks, sorted by key
+	Live  List    // the live tasks of all slots, without stand-ins
 
 	Global     bool
 	Replicas   uint64       // of a replicated service
@@ -68,7 +68,7 @@ func Bare(v view.View, now time.Time) *Snapshot {
 		tasks[i] = s.wrap(t)
 		s.Tasks[i] = &tasks[i]
 	}
-	s.Slots = s.sortIntoSlots()
+	s.sortIntoSlots()
 	return s
 }
 
@@ -98,19 +98,6 @@ func New(v view.View, now time.Time) *Snapshot {
 		markSurplus(s)
 	}
 	return s
-}
-
-// Live returns the live tasks of all slots, without stand-ins.
-func (s *Snapshot) Live() iter.Seq[*Task] {
-	return func(yield func(*Task) bool) {
-		for _, sl := range s.Slots {
-			for _, t := range sl.Live {
-				if !yield(t) {
-					return
-				}
-			}
-		}
-	}
 }
 
 // Reached reports whether a time has come. Zero stands for no time at all.

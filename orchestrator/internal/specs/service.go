@@ -4,12 +4,18 @@
 package specs
 
 import (
+	"cmp"
+	"math"
+	"time"
+
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/api/defaults"
 	"github.com/moby/swarmkit/v2/manager/constraint"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 
 	"satld/internal/model/restart"
 	"satld/internal/model/revision"
+	"satld/internal/model/rolloutstate"
 	"satld/internal/model/traits"
 	"satld/swarmspec"
 )
@@ -25,12 +31,6 @@ func Managed(s *api.Service) bool { return swarm.IsGlobalService(s) || swarm.IsR
 
 // Stacked reports whether a service belongs to a stack.
 func Stacked(s *api.Service) bool { return s.Spec.Annotations.Labels[swarmspec.LabelStack] != "" }
-
-// InStack returns the full name of a service that another one with these labels refers to.
-// exists reports whether there is a service of that name.
-func InStack(labels map[string]string, name string, exists func(string) bool) string {
-	return swarmspec.InStack(labels[swarmspec.LabelStack], name, exists)
-}
 
 // EndsByDesign reports whether a service is a job, or is used like one. It
 // is a forecast for the next task, so it also holds before the first has run, and while one runs.
@@ -89,4 +89,50 @@ func Fallback(s *api.Service, h revision.History) (*api.ServiceSpec, *api.Versio
 	default:
 		return stable.Spec, stable.Version
 	}
+}
+
+// Config is an update or rollback configuration with defaults applied.
+type Config struct {
+	Parallelism int // 0 means all slots at a time
+	Window      time.Duration
+	StartFirst  bool
+	Action      api.UpdateConfig_FailureAction
+	Ratio       float32
+}
+
+// UpdateConfig returns the configuration of a service's updates.
+func UpdateConfig(s *api.Service) Config { return configOf(s.Spec.Update, defaults.Service.Update) }
+
+// RolloutConfig returns the configuration of a service's present update or rollback.
+func RolloutConfig(s *api.Service) Config {
+	if rolloutstate.Of(s.UpdateStatus).IsRollback() {
+		return configOf(s.Spec.Rollback, defaults.Service.Rollback)
+	}
+	return UpdateConfig(s)
+}
+
+// configOf applies the defaults in unset to a configuration, which may be nil.
+func configOf(c, unset *api.UpdateConfig) Config {
+	c = cmp.Or(c, unset)
+	return Config{
+		Parallelism: int(min(c.Parallelism, 1<<30)),
+		// A delay longer than the monitoring period would hide failures (case update-2).
+		Window:     max(restart.Duration(c.Monitor, restart.Duration(unset.Monitor, 0)), c.Delay),
+		StartFirst: c.Order == api.UpdateConfig_START_FIRST,
+		Action:     c.FailureAction,
+		Ratio:      c.MaxFailureRatio,
+	}
+}
+
+// AtATime returns how many slots may change at a time.
+func (c Config) AtATime() int { return cmp.Or(c.Parallelism, math.MaxInt) }
+
+// TooMany reports whether more slots failed than allowed.
+func (c Config) TooMany(failed, total int) bool {
+	return failed > 0 && float32(failed)/float32(total) > c.Ratio
+}
+
+// Exceeds reports whether the failures stop the rollout.
+func (c Config) Exceeds(failed, total int) bool {
+	return c.Action != api.UpdateConfig_CONTINUE && c.TooMany(failed, total)
 }

@@ -5,13 +5,17 @@ package task
 
 import (
 	"cmp"
+	"fmt"
+	"math"
 	"strings"
 	"time"
 
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/healthcheck"
 	"satld/internal/model/condition"
+	"satld/internal/model/jobrun"
 	"satld/internal/model/liveness"
 	"satld/internal/model/restart"
 	"satld/internal/model/taskstate"
@@ -145,4 +149,131 @@ func PendingFor(t *api.Task, kinds taskstate.Refusals) bool {
 // LacksRoom reports whether other tasks have what a task needs to get a node.
 func LacksRoom(t *api.Task) bool {
 	return PendingFor(t, taskstate.PortInUse|taskstate.NoResources|taskstate.NodeLimitReached)
+}
+
+// Limits of a start. See docs/reference/health/rollouts.md.
+const (
+	// PendingLimit bounds how long a task waits for a node or for a port, once the reason is known.
+	PendingLimit = time.Minute
+	// PrepareLimit bounds pulling the image and creating the container. It starts
+	// again each time the node reports that the image is still arriving.
+	PrepareLimit = 10 * time.Minute
+	// StartLimit bounds the start itself, without the time that its probe needs.
+	StartLimit = time.Minute
+	// WithdrawnLimit bounds how long a task that once passed its probe may be
+	// withdrawn because it is unhealthy. Most tasks are replaced earlier, but
+	// satl.health.action=unroute turns replacement off. It also bounds the wait
+	// for a new task whose container a client has stopped.
+	WithdrawnLimit = 10 * time.Minute
+)
+
+// StartBound returns how long a task may be STARTING: the longest time until
+// its first pass, plus the time to set up the container and its probes.
+func StartBound(t *api.Task) time.Duration {
+	p, err := healthcheck.Resolve(healthcheck.SpecOf(t))
+	if err != nil {
+		return StartLimit // the API refuses invalid settings
+	}
+	limit := StartLimit + max(p.StartTimeout, healthcheck.ReportedStart(t))
+	if p.GatesRunning && len(swarmspec.RequiredBy(t)) > 0 {
+		limit += healthcheck.MaxPatience // a required service may hang unnoticed for so long
+	}
+	return limit
+}
+
+// stopSlack is how long a stop may take in addition to its long waits: for the
+// announcement to other nodes, the withdrawal, the kill and the reports.
+const stopSlack = time.Minute
+
+// StopBound returns the longest that others wait for a task that was told to
+// stop. Any task may be in a pool, that of its service's virtual IP.
+func StopBound(t *api.Task) time.Duration {
+	drain, _, _ := healthcheck.Drain(t.ServiceAnnotations.Labels) // the API refuses invalid labels
+	return plus(plus(UnhealthyStopBound(t), healthcheck.PoolWait), drain)
+}
+
+// UnhealthyStopBound returns the longest stop of an unhealthy task, which is not drained.
+func UnhealthyStopBound(t *api.Task) time.Duration {
+	grace := 10 * time.Second
+	if c := t.Spec.GetContainer(); c != nil {
+		if g := c.StopGracePeriod; g.GetSeconds() < 0 || g.GetNanos() < 0 { // it never ends
+			return math.MaxInt64
+		}
+		grace = restart.Duration(c.StopGracePeriod, grace)
+	}
+	return plus(stopSlack, grace)
+}
+
+// plus adds two durations that are not negative, without overflow.
+func plus(a, b time.Duration) time.Duration { return a + min(b, math.MaxInt64-a) }
+
+// Name returns the name of a task for messages: "shop_db.1", or the service's name if that is global.
+func Name(t *api.Task) string {
+	if t.Slot == 0 {
+		return t.ServiceAnnotations.Name
+	}
+	return fmt.Sprintf("%s.%d", t.ServiceAnnotations.Name, t.Slot)
+}
+
+// Describe returns why a task failed: its error, which includes the output of
+// the last probe, and its exit code, unless that is 0.
+func Describe(t *api.Task) string {
+	text := cmp.Or(taskstate.Of(t).Rollout.FailureReason, jobrun.Interruption(t), strings.TrimSpace(t.Status.Err), t.Status.Message)
+	code := exitCode(t)
+	namesCode := strings.Contains(text, fmt.Sprintf("exit (%d)", code))
+	if code != 0 && !namesCode {
+		text += fmt.Sprintf(" (exit code %d)", code)
+	}
+	if t.Slot != 0 {
+		return fmt.Sprintf("slot %d: %s", t.Slot, text)
+	}
+	return text
+}
+
+// exitCode returns the exit code of a task, or 0 if it has none.
+func exitCode(t *api.Task) int32 {
+	container := t.Status.GetContainer()
+	if container == nil || !Ended(t) {
+		return 0
+	}
+	return container.ExitCode
+}
+
+// Overdue describes a task that did not start within its limit.
+func Overdue(t *api.Task, limit time.Duration) string {
+	text := fmt.Sprintf("still %s after %s", strings.ToLower(t.Status.State.String()), ShortDuration(limit))
+	if t.Status.State == api.TaskStateStarting && t.Status.Err == "" {
+		return text + ": it has not passed its probes"
+	}
+	if condition.Of(t).Unconfirmed && t.Status.Err == "" {
+		return text + ": it has not passed its probes again"
+	}
+	if detail := cmp.Or(t.Status.Err, t.Status.Message); detail != "" {
+		text += ": " + detail
+	}
+	return text
+}
+
+// ShortDuration formats a duration without trailing zero units: 1m, not 1m0s.
+func ShortDuration(d time.Duration) string {
+	s := d.String()
+	if strings.HasSuffix(s, "m0s") {
+		s = strings.TrimSuffix(s, "0s")
+	}
+	if strings.HasSuffix(s, "h0m") {
+		s = strings.TrimSuffix(s, "0m")
+	}
+	return s
+}
+
+// DescribeBudget describes a used-up restart budget: "3 attempts in 1m".
+func DescribeBudget(p restart.Policy) string {
+	text := fmt.Sprintf("%d attempts", p.Max)
+	if p.Max == 1 {
+		text = "1 attempt"
+	}
+	if p.Window > 0 {
+		text += " in " + ShortDuration(p.Window)
+	}
+	return text
 }

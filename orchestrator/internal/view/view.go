@@ -108,13 +108,7 @@ func Of(tx store.ReadTx, serviceID, leader string) View {
 	}
 	v.Free = roomFor(tx, v)
 	if v.Service != nil {
-		v.Awaits, v.jobs = awaits(v.Service, v.Tasks, func(id string) *api.Node { return storepeek.Node(tx, id) }, func(name string) (*api.Service, []*api.Task) {
-			other := storepeek.ServiceNamed(tx, name)
-			if other == nil {
-				return nil, nil
-			}
-			return other, slices.Collect(storepeek.EachTaskOf(tx, other.ID))
-		})
+		v.readDependencies()
 	}
 	return v
 }
@@ -151,20 +145,13 @@ func All(tx store.ReadTx, leader string) map[string]View {
 		v.Tasks = append(v.Tasks, t)
 		views[t.ServiceID] = v
 	}
-	ids := make(map[string]string, len(services))
-	for _, s := range services {
-		ids[s.Spec.Annotations.Name] = s.ID
-	}
 	balance := sync.OnceValue(func() *Balance { return BalanceOf(tasks) })
 	for _, s := range services {
 		v := views[s.ID]
 		if specs.Rebalances(s) {
 			v.Balance = balance()
 		}
-		v.Awaits, v.jobs = awaits(s, v.Tasks, func(id string) *api.Node { return byID[id] }, func(name string) (*api.Service, []*api.Task) {
-			other := views[ids[name]]
-			return other.Service, other.Tasks
-		})
+		v.readDependencies()
 		views[s.ID] = v
 	}
 	return views
