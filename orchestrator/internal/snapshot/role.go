@@ -195,19 +195,3 @@ func lossOf(t *Task) cause.Cause {
 	}
 	return cause.None
 }
-
-func (s *Snapshot) findRelied() (tasks List, top Role) {
-	top = Silent
-	for _, t := range s.Tasks {
-		if t.Role > top {
-			tasks, top = nil, t.Role
-		}
-		if t.Role == top {
-			tasks = append(tasks, t)
-		}
-	}
-	if len(tasks) == 0 {
-		return nil, NoTask
-	}
-	return tasks, top
-}

@@ -219,24 +219,15 @@ func Name(t *api.Task) string {
 // the last probe, and its exit code, unless that is 0.
 func Describe(t *api.Task) string {
 	text := cmp.Or(taskstate.Of(t).Rollout.FailureReason, jobrun.Interruption(t), strings.TrimSpace(t.Status.Err), t.Status.Message)
-	code := exitCode(t)
-	namesCode := strings.Contains(text, fmt.Sprintf("exit (%d)", code))
-	if code != 0 && !namesCode {
-		text += fmt.Sprintf(" (exit code %d)", code)
+	if c := t.Status.GetContainer(); c != nil && Ended(t) && c.ExitCode != 0 {
+		if namesCode := strings.Contains(text, fmt.Sprintf("exit (%d)", c.ExitCode)); !namesCode {
+			text += fmt.Sprintf(" (exit code %d)", c.ExitCode)
+		}
 	}
 	if t.Slot != 0 {
 		return fmt.Sprintf("slot %d: %s", t.Slot, text)
 	}
 	return text
-}
-
-// exitCode returns the exit code of a task, or 0 if it has none.
-func exitCode(t *api.Task) int32 {
-	container := t.Status.GetContainer()
-	if container == nil || !Ended(t) {
-		return 0
-	}
-	return container.ExitCode
 }
 
 // Overdue describes a task that did not start within its limit.

@@ -52,3 +52,19 @@ func (sl *Slot) IsPresent() bool {
 		return task.Occupies(t.Task) && !t.Has(cause.Shutdown) && !condition.Held(t.Task)
 	})
 }
+
+func (s *Snapshot) findRelied() (tasks List, top Role) {
+	top = Silent
+	for _, t := range s.Tasks {
+		if t.Role > top {
+			tasks, top = nil, t.Role
+		}
+		if t.Role == top {
+			tasks = append(tasks, t)
+		}
+	}
+	if len(tasks) == 0 {
+		return nil, NoTask
+	}
+	return tasks, top
+}
