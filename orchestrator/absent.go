@@ -143,7 +143,6 @@ func takeBudget(t *snapshot.Draft, successor *snapshot.Task) {
 //
 // A recalled task is absent, and never gets its slot back: Plan repeats the order as soon as it can.
 func Recall(tx store.ReadTx, nodeID string, now time.Time) (tasks []*api.Task) {
-	defer func() { judgeRecall(tx, nodeID, now, tasks) }()
 	wasReplaced := func(t *api.Task) bool {
 		return t.NodeID == nodeID && t.DesiredState == api.TaskStateShutdown && condition.Serving(t)
 	}

@@ -66,7 +66,6 @@ func DrainOf(tx store.ReadTx, nodeID, leader string, now time.Time) (Drain, erro
 	byName := func(a, b DrainTask) int { return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID)) }
 	slices.SortFunc(out.Tasks, byName)
 	slices.SortFunc(out.Vacant, byName)
-	judgeDrain(tx, nodeID, leader, now, out)
 	return out, nil
 }
 

@@ -33,7 +33,6 @@ func planRemoved(tasks iter.Seq[*api.Task]) (changes []Change) {
 // planHistory deletes the oldest history of each slot that has too many tasks, and then that of all services
 // until the rest takes at most room bytes.
 func planHistory(views map[string]View, room int64, now time.Time) (changes []Change) {
-	defer judgeHistory(views, room, now, &changes)
 	var kept []*api.Task
 	drop := func(t *api.Task) {
 		changes = append(changes, Change{Reason: "task history is full", Delete: []*api.Task{t}})

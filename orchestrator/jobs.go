@@ -32,8 +32,7 @@ func ParseSchedule(text string) (cron.Schedule, error) { return crontab.Parse(te
 
 // AbandonMigration lets the running tasks of a migration finish, and keeps others from starting until the next deploy,
 // as a rollback does with a job. It leaves any other service as it is.
-func AbandonMigration(tx store.Tx, serviceID string, now time.Time) (err error) {
-	defer judgeAbandon(tx, serviceID, now)(&err)
+func AbandonMigration(tx store.Tx, serviceID string, now time.Time) error {
 	v := view.Of(tx, serviceID, "")
 	if v.Service == nil || !view.Migrates(v) {
 		return nil

@@ -55,8 +55,7 @@ func Plan(v View, now time.Time) (changes []Change, next time.Time) {
 }
 
 // plan is Plan. If there are no changes, it also returns the guard's refusals.
-func plan(v View, now time.Time) (result intent.Result) {
-	defer func() { judgePlan(v, now, result) }()
+func plan(v View, now time.Time) intent.Result {
 	s := snapshot.New(v, now)
 	if v.Service == nil {
 		return firstChanges(s, planOrphans)

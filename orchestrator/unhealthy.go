@@ -78,7 +78,6 @@ func getsStandIn(s *snapshot.Snapshot, t *snapshot.Task) bool {
 // Only some slots of a service may be under replacement. For a slot that begins with the grant or the stand-in.
 // It ends when the next task is RUNNING or misses its start deadline, or when there will be no next task.
 func MayReplace(v View, taskID string, now time.Time) (may, grant bool) {
-	defer func() { judgeMayReplace(v, taskID, now, may, grant) }()
 	if v.Service == nil || !specs.Managed(v.Service) {
 		return true, false
 	}

@@ -26,8 +26,7 @@ import (
 // StoreUpdate writes the result of SwarmKit's update of a service, corrected and with its revision. SwarmKit forgets
 // the state of a rollout at each update, and makes the old spec the target of a rollback, whatever became of it.
 // If the update changes nothing, StoreUpdate writes nothing, and sets updated to the stored service.
-func StoreUpdate(tx store.Tx, updated *api.Service, kind api.UpdateServiceRequest_Rollback, now time.Time) (err error) {
-	defer judgeUpdate(tx, updated, kind, now)(&err)
+func StoreUpdate(tx store.Tx, updated *api.Service, kind api.UpdateServiceRequest_Rollback, now time.Time) error {
 	v := view.Of(tx, updated.ID, "")
 	if v.Service == nil || v.Service.Meta.Version != updated.Meta.Version {
 		return store.ErrSequenceConflict
