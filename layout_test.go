@@ -406,3 +406,28 @@ func TestOneFileKnowsTheFlagsOfBackends(t *testing.T) {
 		})
 	})
 }
+
+// Every stop has a cause and passes the guard, because only intent.Execute gives the order.
+func TestOnePlaceStopsTasks(t *testing.T) {
+	order := regexp.MustCompile(`\.DesiredState = api\.TaskState(Shutdown|Remove)$`)
+	var places []string
+	product(t, func(path, pkg string, file *ast.File, _ *token.FileSet) {
+		if !strings.HasPrefix(pkg, "orchestrator") {
+			return
+		}
+		for n := range ast.Preorder(file) {
+			assignment, ok := n.(*ast.AssignStmt)
+			if !ok {
+				continue
+			}
+			for i, value := range assignment.Rhs {
+				if order.MatchString(types.ExprString(assignment.Lhs[i]) + " = " + types.ExprString(value)) {
+					places = append(places, path)
+				}
+			}
+		}
+	})
+	if places = slices.Compact(places); !slices.Equal(places, []string{"orchestrator/internal/intent/intent.go"}) {
+		t.Errorf("tasks are stopped in %v", places)
+	}
+}
