@@ -145,10 +145,43 @@ func TestFailingTasksAreNoLoad(t *testing.T) {
 	}
 }
 
+// A node returns beside a crowded one. Only a single replica that updates stop-first stays, so it never runs twice.
+func TestRebalanceKeepsOneCopyOfASingleton(t *testing.T) {
+	for name, c := range map[string]struct {
+		replicas uint64
+		update   *api.UpdateConfig
+		moves    bool
+	}{
+		"one, stop-first":  {1, &api.UpdateConfig{Order: api.UpdateConfig_STOP_FIRST}, false},
+		"one, start-first": {1, &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST}, true},
+		"one, no settings": {1, nil, true},
+		"two, stop-first":  {2, &api.UpdateConfig{Order: api.UpdateConfig_STOP_FIRST}, true},
+	} {
+		simulate(t, 2, func(s *sim) {
+			s.down("n2")
+			spec, other := movable(c.replicas), simSpec(3, nil)
+			spec.Update, other.Annotations.Name = c.update, "other"
+			s.create(spec)
+			s.update(func(tx store.Tx) error {
+				return store.CreateService(tx, &api.Service{ID: "other", Spec: other, SpecVersion: &api.Version{}})
+			})
+			s.awaitServing("v1", int(c.replicas))
+			s.watch.reset()
+			s.up("n2")
+			time.Sleep(3 * nodeSettles)
+			if moved := slices.Contains(s.nodesOf(), "n2"); moved != c.moves || !c.moves && s.watch.most() > 1 {
+				t.Errorf("%s: moved: %t, with up to %d processes\n%s", name, moved, s.watch.most(), s.dump())
+			}
+		})
+	}
+}
+
 // The tasks of another service follow the one that has moved, as those of a job may.
 func TestRebalanceRestsBetweenMoves(t *testing.T) {
 	simulate(t, 2, func(s *sim) {
-		s.create(movable(1))
+		spec := movable(1)
+		spec.Update.Order = api.UpdateConfig_START_FIRST
+		s.create(spec)
 		s.awaitServing("v1", 1)
 		crowd := func() (from string) {
 			from = s.serving()[0].NodeID

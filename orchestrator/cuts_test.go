@@ -73,6 +73,7 @@ func TestScaleDownAwaitsRepair(t *testing.T) {
 func TestRebalanceStrandsNoNode(t *testing.T) {
 	for idle, moves := range map[string]int{"n2": 1, "n3": 0} {
 		v := besideCut(t, 1, "n1")
+		v.Service.Spec.Update = nil
 		v.Balance = &view.Balance{Load: map[string]int{"n1": 5, "n2": 5, "n3": 5}}
 		v.Balance.Load[idle] = 0
 		if changes, _ := planWith(planMoves, v); len(changes) != moves {

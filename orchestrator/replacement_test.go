@@ -83,7 +83,7 @@ var kinds = map[string]struct {
 	"start-first":         {specWith(2, withPresetOrder), [...]goal{proved, proved, proved, proved, proved, proved, proved}},
 	"single, start-first": {specWith(1, withPresetOrder), [...]goal{proved, proved, proved, proved, proved, proved, proved}},
 	"stop-first":          {specWith(2), [...]goal{readied, proved, proved, proved, anyway, proved, proved}},
-	"single, stop-first":  {specWith(1), [...]goal{readied, proved, readied, never, anyway, proved, proved}},
+	"single, stop-first":  {specWith(1), [...]goal{readied, proved, readied, never, anyway, never, proved}},
 	"host port":           {specWith(2, withNodePort), [...]goal{readied, proved, readied, never, anyway, proved, proved}},
 	"file server":         {specWith(1, withSharedVolume), [...]goal{readied, proved, readied, never, anyway, never, placed}},
 	"volume":              {specWith(1, withVolume), [...]goal{readied, proved, anyway, never, anyway, never, never}},

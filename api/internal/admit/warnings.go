@@ -44,6 +44,7 @@ func specWarnings(spec *swarm.ServiceSpec, probe healthcheck.Policy) []string {
 	}
 	note(windowWarning(spec))
 	note(orderWarning(spec))
+	note(rebalanceWarning(spec))
 	note(sharedVolumeWarning(spec))
 	note(resourceWarning(spec))
 	note(driverOptsWarning(spec))
@@ -180,6 +181,15 @@ func orderWarning(spec *swarm.ServiceSpec) string {
 	}
 	return fmt.Sprintf("service %s: order start-first needs a second free node, because two tasks on one node cannot share port %s (mode host): "+
 		"without one the old task is stopped first", spec.Name, port.Name)
+}
+
+// rebalanceWarning warns if a service asks for moves that it will not get. A move without an overlap would be an outage.
+func rebalanceWarning(spec *swarm.ServiceSpec) string {
+	if spec.Labels[orchestrator.LabelRebalance] != "true" || facts.IsScaledToZero(spec) || !traits.OfRequest(spec).Singleton {
+		return ""
+	}
+	return fmt.Sprintf("service %s has one replica and the update order stop-first, so %s does not move it; "+
+		"if two copies may run for a moment, use --update-order start-first", spec.Name, orchestrator.LabelRebalance)
 }
 
 // singleReplicaWarnings warns if a profile suggests that a bad version cannot go live, but the default order stops

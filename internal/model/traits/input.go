@@ -33,6 +33,7 @@ type Spec struct {
 	Global          bool
 	Several         bool  // it is global, or has more than one replica
 	StartFirst      *bool // in updates; nil if that is unknown
+	UpdateSettings  bool  // it has any; the store cannot tell whether they name the order
 }
 
 // Seen is what a spec does not say. The zero value is that of a service that has not run.
@@ -114,6 +115,7 @@ func FromStore(s *api.ServiceSpec) Spec {
 	spec.JobMode = hasJobMode(s)
 	spec.Global = s.GetGlobal() != nil
 	spec.Several = spec.Global || s.GetReplicated() != nil && s.GetReplicated().Replicas > 1
+	spec.UpdateSettings = s.Update != nil
 	spec.StartFirst = new(s.Update != nil && s.Update.Order == api.UpdateConfig_START_FIRST)
 	if s.Endpoint != nil {
 		spec.HostPort = hostPort(s.Endpoint.Ports)
@@ -134,6 +136,7 @@ func hostPort(ports []*api.PortConfig) uint32 {
 func FromRequest(s *swarm.ServiceSpec) Spec {
 	spec := lifetimeInput(s)
 	spec.Global, spec.Several = s.Mode.Global != nil, s.Mode.Global != nil
+	spec.UpdateSettings = s.UpdateConfig != nil
 	spec.StartFirst = new(s.UpdateConfig != nil && s.UpdateConfig.Order == swarm.UpdateOrderStartFirst)
 	if r := s.Mode.Replicated; r != nil && r.Replicas != nil {
 		spec.Several = *r.Replicas > 1

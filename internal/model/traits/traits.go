@@ -31,6 +31,8 @@ type Description struct {
 	// NoClients means that the preset stops a single replica first because nothing can connect to it. An overlap would
 	// save no request, and would run a bot or a scheduler twice.
 	NoClients bool
+	// Singleton means that the update settings of a single replica say stop-first, so the user may rely on one copy.
+	Singleton bool
 }
 
 // Hold is something that two tasks cannot safely have at the same time.
@@ -110,6 +112,7 @@ func Describe(spec Spec, seen Seen) Description {
 	if d.Order == PresetStartFirst && d.Single && seen.NoListener {
 		d.Order, d.NoClients = StopFirst, true
 	}
+	d.Singleton = d.Single && d.Order == StopFirst && spec.UpdateSettings
 	d.Members = d.hasMembers(spec)
 	return d
 }

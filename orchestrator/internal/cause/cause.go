@@ -26,7 +26,7 @@ var (
 	Drain     = define(Rules{Text: "task leaves a draining node", Successor: StandIn, Overlap: IfStartFirstOrReplicated, Window: DrainWindow, NoRoom: FreePort})
 	Shutdown  = define(Rules{Text: "task leaves a node that shuts down", Successor: StandIn, Overlap: IfStartFirstOrReplicated, OldStops: OnceProven})
 	Relief    = define(Rules{Text: "task is unhealthy", Successor: StandIn, Overlap: IfStartFirst, OldStops: OnceProven})
-	Rebalance = define(Rules{Text: "task moves to another node", Successor: Move, Overlap: UnlessItHasData, Window: WhileOldServes})
+	Rebalance = define(Rules{Text: "task moves to another node", Successor: Move, Overlap: UnlessSingleton, Window: WhileOldServes})
 	Absence   = define(Rules{Text: "absent task is replaced", Overlap: Always})
 )
 
@@ -87,7 +87,7 @@ const (
 	AsInRollout                             // by the order of the present update or rollback
 	IfStartFirst                            // if updates start first
 	IfStartFirstOrReplicated                // also if copies of the task already run side by side
-	UnlessItHasData                         // the user has asked for the overlap, and the successor is on another node
+	UnlessSingleton                         // on another node; see traits.Description.Singleton
 )
 
 // Window says how long a successor must serve before the old task stops.

@@ -34,8 +34,9 @@ func (t *Task) Overlaps(c cause.Cause) bool {
 		return false
 	}
 	d := traits.OfTask(t.Task)
-	if rule == cause.UnlessItHasData {
-		return !d.Pinned() && !d.Roams() && !d.Members
+	if rule == cause.UnlessSingleton {
+		hasData := d.Pinned() || d.Roams() || d.Members
+		return !hasData && !traits.OfService(&t.s.Service.Spec).Singleton
 	}
 	besideReplicas := rule == cause.IfStartFirstOrReplicated && t.s.Replicas > 1
 	return d.AllowsStandIn() && (besideReplicas || t.s.Updates.StartFirst)
