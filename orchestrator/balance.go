@@ -103,7 +103,7 @@ func beginMove(s *snapshot.Snapshot) intent.Intent {
 	successor := s.NewTask(t.Slot.Key)
 	specs.BindToNode(successor.Task, &successor.State, to)
 	successor.State.Rebalance.NodeID = to
-	return intent.Replace{Cause: cause.Rebalance, Slot: t.Slot, Old: snapshot.List{t}, New: successor}
+	return intent.Replace{Cause: cause.Rebalance, Slot: t.Slot, Old: snapshot.List{t}, Create: successor}
 }
 
 // isCalm reports whether a slot has only one task, which serves and stays on its node.

@@ -13,10 +13,10 @@
 //  1. Package snapshot gives each task its role, from Ended to Serving, and the causes for which it has to go.
 //  2. Planners return intents: replace this task or stop it, with a cause and a deadline, or write something else. They do not
 //     call each other. The first whose intents come to a change decides alone.
-//  3. intent.Execute takes the next step of each replacement, and asks the guard about each stop. Nothing else stops a
-//     task. It returns the changes, and the guard's refusals, which the status of a rollout or a drain shows.
+//  3. intent.Execute takes the next step of each replacement, and asks the guard about each stop. Nothing else orders
+//     a stop. It returns the changes, and the guard's refusals, which the status of a rollout or a drain shows.
 //
-// A replacement takes the same four steps for every cause. Its successor fails if it ends, loses its node or misses the deadline of a step.
+// A replacement takes the same four steps for any cause. Its successor fails if it ends, loses its node or misses the deadline of a step.
 //
 //	place    the scheduler finds a node for the successor
 //	prepare  that node gets the image and checks all that the task needs; if the two cannot overlap, the old one stops now
@@ -26,23 +26,25 @@
 // # Where each rule is
 //
 //	whether the service can rely on a task      the table roles in internal/snapshot/role.go
-//	why a task has to go, whoever stops it      the table causes in the same file
+//	why a task has to go, whoever stops it      the table departures in the same file
 //	a cause, and how its replacements differ    the table in internal/cause/cause.go: kind of successor, overlap, window
 //	what each rule for an overlap means         internal/snapshot/overlap.go
 //	the steps, and when a successor is proven   internal/intent/replace.go
 //	how long a start may take                   internal/snapshot/deadline.go
+//	which tasks get a stand-in, and why         standInCause in drain.go
 //	when the last serving task may stop         the table exceptions in internal/guard/last.go
 //	when a member may stop                      isBound in internal/guard/guard.go
 //	which slots a scale-down removes            internal/snapshot/surplus.go
 //	which slots a rollout replaces, and when    internal/rollout/slots.go
 //	when a rollout fails, and what follows      internal/rollout/failures.go
 //	canaries; the job that an update waits for  internal/rollout/canary.go; internal/snapshot/gate.go
+//	which new tasks are evicted for room        internal/rollout/crowding.go
 //	jobs and migrations                         internal/job
 //	restarts, drains, unhealthy tasks, moves    restarts.go, drain.go, unhealthy.go, balance.go
 //	tasks of Down nodes; changes in place       absent.go; inplace.go
 //	the planners, and their order               plan.go
 //
-// A new cause of replacement is a row in the table of causes, and a planner that returns intent.Replace with it.
+// A new cause of replacement is a row in cause.go. If its successor is a stand-in, a case in standInCause says when it applies.
 //
 // The rules for users are in docs/reference/health/rollouts.md, docs/reference/health/replacement.md and docs/reference/canaries.md.
 package orchestrator

@@ -58,14 +58,16 @@ func planStandIns(s *snapshot.Snapshot) (intents []intent.Intent) {
 	for _, sl := range s.Slots {
 		for _, t := range sl.StandIns {
 			old := sl.ReplacedBy(t)
-			if awaitsRelief(s, old) {
+			why := standInCause(s, old)
+			if why == cause.Relief {
 				continue // it takes over when the old task ends
 			}
-			if !needsStandIn(s, old, t) {
+			startsAtOnce := t.DesiredState == api.TaskStateRunning
+			if why == cause.None || startsAtOnce != old.Overlaps(why) { // in the latter case, it needs one of the other kind
 				intents = append(intents, intent.RemovalOf(cause.Unneeded, t))
 				continue
 			}
-			r := leaving(old)
+			r := withStandIn(old, why)
 			r.Next, r.Turns = t, &turns
 			intents = append(intents, r)
 		}
@@ -73,13 +75,19 @@ func planStandIns(s *snapshot.Snapshot) (intents []intent.Intent) {
 	return intents
 }
 
-// needsStandIn reports whether a task, which may be nil, still needs a stand-in like the one that it has.
-func needsStandIn(s *snapshot.Snapshot, old, standIn *snapshot.Task) bool {
-	if old == nil || !mustMove(s, old) {
-		return false
+// standInCause returns why a task, which may be nil, needs a stand-in, or cause.None. A stand-in does not record its cause.
+func standInCause(s *snapshot.Snapshot, t *snapshot.Task) cause.Cause {
+	switch {
+	case t == nil:
+		return cause.None
+	case awaitsRelief(s, t):
+		return cause.Relief
+	case t.Has(cause.Shutdown) && mustMove(s, t):
+		return cause.Shutdown
+	case mustMove(s, t):
+		return cause.Drain
 	}
-	startsAtOnce := standIn.DesiredState == api.TaskStateRunning
-	return startsAtOnce == old.Overlaps(leaving(old).Cause)
+	return cause.None
 }
 
 // mustMove reports whether the drain has to move a task.
@@ -94,20 +102,20 @@ func mustMove(s *snapshot.Snapshot, t *snapshot.Task) bool {
 	return cannotWait || intent.MayHaveSuccessor(s, t)
 }
 
-// leaving returns the replacement of a task on a draining node.
-func leaving(t *snapshot.Task) intent.Replace {
-	r := intent.Replace{Cause: cause.Drain, Deadline: t.DrainEnd(), Slot: t.Slot, Old: snapshot.List{t}}
-	if t.Has(cause.Shutdown) {
-		r.Cause = cause.Shutdown
+// withStandIn returns the replacement of a task by a stand-in.
+func withStandIn(t *snapshot.Task, why cause.Cause) intent.Replace {
+	r := intent.Replace{Cause: why, Slot: t.Slot, Old: snapshot.List{t}}
+	if t.Has(cause.Drain) {
+		r.Deadline = t.DrainEnd()
 	}
 	return r
 }
 
-// planDrains begins to replace as many further tasks as the update parallelism allows, first those that get no traffic.
+// planNewStandIns begins to replace as many further tasks as the update parallelism allows, first those that get no traffic.
 //
 // For example, a node has three tasks of a service with a parallelism of 1. The first gets a stand-in. If that fails, the
 // second has its turn, and the first is retried last. If the node shuts down instead, all three get one at once.
-func planDrains(s *snapshot.Snapshot) (intents []intent.Intent) {
+func planNewStandIns(s *snapshot.Snapshot) (intents []intent.Intent) {
 	room := s.Updates.AtATime()
 	var waiting snapshot.List
 	for _, sl := range s.Slots {
@@ -116,7 +124,8 @@ func planDrains(s *snapshot.Snapshot) (intents []intent.Intent) {
 			continue // one at a time in a slot
 		}
 		for _, t := range sl.Live {
-			if !mustMove(s, t) || replacedAnyway(s, t) {
+			why := standInCause(s, t)
+			if why == cause.None || why == cause.Relief || replacedAnyway(s, t) { // planRelief has turns of its own
 				continue
 			}
 			retry := t.State.Drain.StandInFailedAt.Add(max(restart.PolicyOf(t.Task).Delay, DefaultDelay))
@@ -136,7 +145,7 @@ func planDrains(s *snapshot.Snapshot) (intents []intent.Intent) {
 	for _, t := range waiting {
 		hasTurn := begun < room || t.Has(cause.Shutdown) // only a shutdown cannot wait
 		if hasTurn && begun < intent.MaxCreated {
-			intents = append(intents, leaving(t))
+			intents = append(intents, withStandIn(t, standInCause(s, t)))
 			begun++
 		}
 	}

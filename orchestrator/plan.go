@@ -21,7 +21,8 @@ type View = view.View
 // Change is applied to the store in full, or not at all if the objects that it is based on have changed.
 type Change = intent.Change
 
-// planners are those of a service. The first whose intents come to a change decides alone.
+// planners are those of a service. The first whose intents come to a change decides alone, so each may rely on the work of those
+// before it. They correct the stored state, change tasks in place, repair slots, and only then replace tasks or add some.
 var planners = []intent.Planner{
 	planClock,
 	job.PlanMigration,
@@ -37,7 +38,7 @@ var planners = []intent.Planner{
 	rollout.Plan,
 	planDrainMarks,
 	planStandIns,
-	planDrains,
+	planNewStandIns,
 	planShutdowns,
 	planRelief,
 	planReplicas,

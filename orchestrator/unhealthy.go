@@ -39,13 +39,9 @@ func planRelief(s *snapshot.Snapshot) (intents []intent.Intent) {
 		if !hasTurn(s) {
 			return append(intents, intent.Wait(s.Now.Add(DefaultDelay))) // turns also end by deadlines
 		}
-		return []intent.Intent{reliefOf(old)}
+		return []intent.Intent{withStandIn(old, cause.Relief)}
 	}
 	return intents
-}
-
-func reliefOf(t *snapshot.Task) intent.Replace {
-	return intent.Replace{Cause: cause.Relief, Slot: t.Slot, Old: snapshot.List{t}, Next: t.Slot.StandInFor(t)}
 }
 
 // awaitsRelief reports whether a task, which may be nil, is to be replaced for its health once its stand-in serves.
@@ -104,8 +100,8 @@ func mayStopUnhealthy(s *snapshot.Snapshot, t *snapshot.Task) bool {
 	if !getsStandIn(s, t) {
 		return hasTurn(s)
 	}
-	r := reliefOf(t)
-	if r.Next == nil {
+	r := withStandIn(t, cause.Relief)
+	if r.Next = t.Slot.StandInFor(t); r.Next == nil {
 		return false
 	}
 	// A stand-in that fails or gets no node may need what the old task holds: a lock, or its room.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package cause lists why satld stops or replaces a task. Its table has all that a cause changes about a replacement.
+// Package cause lists why satld stops or replaces a task. Its table says how the replacements for these causes differ.
 package cause
 
 // Cause is why a task should go.
@@ -19,10 +19,10 @@ type Rules struct {
 	OldStops  OldStops
 }
 
-// With these causes, the old task serves while its successor takes the four steps.
+// With these causes, the old task stays until its successor is far enough.
 var (
 	Update    = define(Rules{Text: "slot is updated", Successor: InRollout, Overlap: AsInRollout, Window: RolloutWindow, NoRoom: ShareRoom})
-	Canary    = define(Rules{Text: "slot gets a canary", Successor: InRollout, Overlap: AsInRollout, Window: RolloutWindow, OldStops: Never})
+	Canary    = define(Rules{Text: "slot gets a canary", Successor: InRollout, Overlap: AsInRollout, Window: RolloutWindow, OldStops: AfterPromotion})
 	Drain     = define(Rules{Text: "task leaves a draining node", Successor: StandIn, Overlap: IfStartFirstOrReplicated, Window: DrainWindow, NoRoom: FreePort})
 	Shutdown  = define(Rules{Text: "task leaves a node that shuts down", Successor: StandIn, Overlap: IfStartFirstOrReplicated, OldStops: OnceProven})
 	Relief    = define(Rules{Text: "task is unhealthy", Successor: StandIn, Overlap: IfStartFirst, OldStops: OnceProven})
@@ -78,16 +78,16 @@ const (
 	Move                       // it has Rebalance.Replaces; if it fails or cannot overlap, it is stopped
 )
 
-// Overlap says when a successor starts before the old task stops. Except in the first two, data can rule that out.
+// Overlap says when a successor starts before the old task stops. Data rules that out, unless the rule is Always.
 type Overlap int
 
 // The rules for an overlap.
 const (
-	Always                   Overlap = iota // nothing can stop the old task
-	AsInRollout                             // by the order of the present update or rollback
-	IfStartFirst                            // if updates start first
+	IfStartFirst             Overlap = iota // if updates start first
 	IfStartFirstOrReplicated                // also if copies of the task already run side by side
 	UnlessSingleton                         // on another node; see traits.Description.Singleton
+	AsInRollout                             // by the order of the present update or rollback
+	Always                                  // nothing can stop the old task
 )
 
 // Window says how long a successor must serve before the old task stops.
@@ -106,7 +106,7 @@ type NoRoom int
 
 // The answers to a lack of room.
 const (
-	Wait      NoRoom = iota
+	AwaitRoom NoRoom = iota
 	ShareRoom        // it is prepared in the old task's room
 	FreePort         // the old task stops if all other nodes have its host port in use
 )
@@ -116,9 +116,9 @@ type OldStops int
 
 // The times of that stop.
 const (
-	WhenNeeded OldStops = iota // once the successor is proven or, if the two cannot overlap, prepared
-	OnceProven                 // if the two cannot overlap, its node stops it in its own time
-	Never                      // another cause takes over, as after a promotion
+	WhenNeeded     OldStops = iota // once the successor is proven or, if the two cannot overlap, prepared
+	OnceProven                     // if the two cannot overlap, its node stops it in its own time
+	AfterPromotion                 // of a successor InRollout, when the cause has become Update
 )
 
 // Set is a set of causes.

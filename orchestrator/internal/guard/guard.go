@@ -68,9 +68,9 @@ func Review(s *snapshot.Snapshot, stops []Stop) []Verdict {
 	}
 	if len(r.relying) > 0 {
 		relied, _ := s.Relied()
-		stays := relied.First(func(t *snapshot.Task) bool { return !r.taken[t] })
+		remaining := relied.First(func(t *snapshot.Task) bool { return !r.taken[t] })
 		for _, v := range r.relying {
-			v.ReliesOn = cmp.Or(v.ReliesOn, stays)
+			v.ReliesOn = cmp.Or(v.ReliesOn, remaining)
 		}
 	}
 	return verdicts
@@ -133,7 +133,7 @@ func Ask(s *snapshot.Snapshot, t *snapshot.Task, c cause.Cause) *Refusal {
 	return Review(s, []Stop{{Cause: c, Tasks: snapshot.List{t}}})[0].Refusal
 }
 
-// isBound reports whether the stop of a task needs a majority of the other members.
+// isBound reports whether the stop of a task needs a majority of all members to serve without it.
 //
 // For example, five members need three. If all serve, a plan may stop one, and the next plan another. If two
 // are down, the other three stay, also after a drain's deadline. The two that are down can be replaced at any time.

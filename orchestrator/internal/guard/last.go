@@ -30,7 +30,8 @@ func goesIf(holds bool) ruling {
 	return stays
 }
 
-// exceptions lists the causes for which a task may stop although no other serves then. The first that decides wins.
+// exceptions lists the causes for which a task may stop although no other serves then. The first that decides wins,
+// so those that always let it go come first.
 var exceptions = [...]struct {
 	cause cause.Cause
 	rule  func(*snapshot.Snapshot, *snapshot.Task) ruling

@@ -38,6 +38,7 @@ type Change struct {
 }
 
 // Witnesses returns the tasks whose nodes must answer before changes are written, because their stops rely on them.
+// One task that keeps serving is enough for all changes.
 func Witnesses(changes []Change) (tasks []*api.Task) {
 	if i := slices.IndexFunc(changes, func(c Change) bool { return c.reliesOn != nil }); i >= 0 {
 		tasks = append(tasks, changes[i].reliesOn)

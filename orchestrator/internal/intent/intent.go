@@ -92,7 +92,7 @@ func RemovalOf(c cause.Cause, tasks ...*snapshot.Task) Stop {
 // Wait asks for another plan at a time, unless that is zero.
 type Wait time.Time
 
-// Report returns what to do if the intents before it have come to nothing. It gets the refusals that hold their replacements up.
+// Report returns what to do if the intents before it have no write to propose. It gets the refusals that hold their replacements up.
 type Report func([]guard.Refusal) []Intent
 
 // Result is what comes of some intents.
@@ -119,7 +119,7 @@ type execution struct {
 	due []Stop // a Write is a Stop without tasks
 }
 
-func (w Write) carryOut(x *execution) { x.due = append(x.due, Stop{With: w}) }
+func (w Write) carryOut(x *execution) { Stop{With: w}.carryOut(x) }
 
 func (w Wait) carryOut(x *execution) { x.Next = loop.Earliest(x.Next, time.Time(w)) }
 
@@ -128,7 +128,10 @@ func (stop Stop) carryOut(x *execution) {
 		Wait(stop.Deadline).carryOut(x)
 		return
 	}
-	x.due = append(x.due, stop)
+	w := stop.With
+	if w.Service != nil || len(stop.Tasks)+len(w.Update)+len(w.Create)+len(w.Delete) > 0 {
+		x.due = append(x.due, stop)
+	}
 }
 
 func (r Report) carryOut(x *execution) {

@@ -21,7 +21,7 @@ import (
 )
 
 // Replace hands a slot from old tasks to a successor, in four steps: place, prepare, prove and stop. No step is
-// stored, because it follows from the tasks. The cause's row in package cause has all that differs.
+// stored, because it follows from the tasks. The cause's row in package cause says what differs.
 //
 // For example, a start-first update with a window of 5 s creates a successor at 0 s. That gets a node, and passes its
 // probe at 8 s. At 13 s it is proven, and one write records that and stops the old task. With stop-first, the
@@ -31,10 +31,10 @@ type Replace struct {
 	// Deadline, unless it is zero, is when the old task goes although its successor is not proven, or does not exist yet.
 	Deadline time.Time
 	Slot     *snapshot.Slot
-	Old      snapshot.List  // only a rollout may have none, or several
+	Old      snapshot.List  // exactly one if there is a Deadline, or the successor is a stand-in
 	Next     *snapshot.Task // nil until it is created
-	// New is the successor to create. If it is nil, that is a copy of the old task.
-	New *snapshot.Draft
+	// Create is the successor to create. If it is nil, that is a copy of the old task.
+	Create *snapshot.Draft
 	// Turns, unless it is nil, counts how many more old tasks may stop before their successors are proven. Replacements can share it.
 	Turns *int
 }
@@ -78,7 +78,7 @@ func (r Replace) carryOut(x *execution) {
 	case current == stepShareRoom:
 		r.shareRoom().carryOut(x)
 	case current == stepStop:
-		r.takeOver(x, r.Old, true)
+		r.takeOver(x.Snapshot, r.Old, true).carryOut(x)
 	case current == stepStopFirst:
 		r.stopFirst(x, refusals)
 	}
@@ -98,7 +98,7 @@ func (r Replace) stopFirst(x *execution, refusals []guard.Refusal) {
 		}
 		*r.Turns--
 	}
-	r.takeOver(x, yielding, false)
+	r.takeOver(x.Snapshot, yielding, false).carryOut(x)
 }
 
 // Refusals returns the guard's refusals that hold a replacement up: its successor needs the stop of the old tasks.

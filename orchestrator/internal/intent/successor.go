@@ -21,7 +21,7 @@ import (
 
 // create returns the write that creates the successor.
 func (r Replace) create(s *snapshot.Snapshot) Stop {
-	t := r.New
+	t := r.Create
 	if t == nil {
 		t = s.Again(r.Old[0], r.Old[0].Slot.Key)
 	}
@@ -55,30 +55,27 @@ func (r Replace) shareRoom() Write {
 }
 
 // takeOver stops old tasks, and makes the successor an ordinary task of its slot.
-func (r Replace) takeOver(x *execution, old snapshot.List, proven bool) {
-	if r.Cause.Rules().OldStops == cause.Never {
+func (r Replace) takeOver(s *snapshot.Snapshot, old snapshot.List, proven bool) Stop {
+	if r.Cause.Rules().OldStops == cause.AfterPromotion {
 		old = nil
 	}
 	stop, next := StopOf(r.Cause, old...), r.Next.Edit()
 	switch r.Cause.Rules().Successor {
 	case cause.InRollout:
 		if proven && r.Next.Unproven() {
-			next.State.Rollout.ProvenAt = x.Now
+			next.State.Rollout.ProvenAt = s.Now
 			stop.With = Update("task is proven", next)
 		}
 		if len(old) > 0 {
 			stop.With.Reason, stop.With.Unchanged = "old task is replaced", snapshot.List{r.Next}
 		}
 	case cause.StandIn:
-		stop = handOver(x.Snapshot, old[0], r.Cause)
-		stop.With.Reason = "task has left a draining node"
+		stop = handOver(s, old[0], r.Cause)
 	case cause.Move:
 		next.State.Rebalance.Replaces = ""
 		stop.With = Update("task has moved", next)
 	}
-	if len(stop.Tasks) > 0 || len(stop.With.Update) > 0 {
-		stop.carryOut(x)
-	}
+	return stop
 }
 
 // givesUp reports whether the successor has to go instead of the old task. That of a rollout stays, and the failure action decides.

@@ -145,7 +145,7 @@ func startSlots(s *snapshot.Snapshot) (intents []intent.Intent) {
 	if !headStartEnd(s).IsZero() {
 		return nil
 	}
-	var now, waiting []*snapshot.Progress
+	var urgent, waiting []*snapshot.Progress
 	inFlight := 0
 	for _, p := range s.Progress() {
 		switch {
@@ -153,14 +153,14 @@ func startSlots(s *snapshot.Snapshot) (intents []intent.Intent) {
 		case p.InFlight():
 			inFlight++
 		case p.NotStarted() && (disrupted(p) || updatesAtOnce(s, p)):
-			now = append(now, p)
+			urgent = append(urgent, p)
 		case p.NotStarted():
 			waiting = append(waiting, p)
 		}
 	}
 	sortByUrgency(waiting, s.LastInNetworks())
-	free := max(s.Rollout.Config.AtATime()-inFlight-len(now), 0)
-	for _, p := range append(now, waiting[:min(len(waiting), free)]...) {
+	free := max(s.Rollout.Config.AtATime()-inFlight-len(urgent), 0)
+	for _, p := range append(urgent, waiting[:min(len(waiting), free)]...) {
 		intents = append(intents, startSlot(s, p))
 	}
 	return intents
@@ -185,10 +185,10 @@ func sortByUrgency(slots []*snapshot.Progress, needed snapshot.List) {
 // startSlot returns the replacement that creates the new task of a slot.
 func startSlot(s *snapshot.Snapshot, p *snapshot.Progress) intent.Replace {
 	r := replacing(s, p)
-	r.New = s.NewTask(p.Key)
+	r.Create = s.NewTask(p.Key)
 	stillWaits := len(p.Last().State.Awaits) > 0
 	if stillWaits || s.Migration || specs.EndsByDesign(s.Service, s.View.Tasks) {
-		s.Hold(r.New)
+		s.Hold(r.Create)
 	}
 	return r
 }

@@ -36,6 +36,7 @@ const (
 )
 
 // roles gives each task its role: the first row that applies. Task.Reported comes from the rows that only read the status.
+// No row may read what classify sets.
 //
 // For example, a task that was RUNNING and healthy when its node went down is Silent, and its reported role is Serving.
 // A scale-down prefers it to a Starting one, but no other stop relies on it.
@@ -54,8 +55,8 @@ var roles = [...]struct {
 	{Serving, true, func(*Task) bool { return true }},
 }
 
-// causes gives each task the causes for which it has to go: all rows that apply. An outdated task on a draining node has two.
-var causes = [...]struct {
+// departures gives each task the causes for which it has to go: all rows that apply. An outdated task on a draining node has two.
+var departures = [...]struct {
 	cause   cause.Cause
 	applies func(*Task) bool
 }{
@@ -90,7 +91,7 @@ func roleOf(t *Task) Role {
 // classify sets the fields of a task that depend on its service.
 func classify(t *Task) {
 	t.Role = roleOf(t)
-	for _, row := range causes {
+	for _, row := range departures {
 		if row.applies(t) {
 			t.Causes = t.Causes.With(row.cause)
 		}

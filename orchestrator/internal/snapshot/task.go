@@ -52,7 +52,7 @@ func (s *Snapshot) wrap(stored *api.Task) Task {
 	return t
 }
 
-// Has reports whether a task has to go for a cause.
+// Has reports whether a task has to go for a cause of the table departures.
 func (t *Task) Has(c cause.Cause) bool { return t.Causes.Has(c) }
 
 // Runs reports whether a task is RUNNING, with or without traffic.
