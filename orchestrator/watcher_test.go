@@ -220,8 +220,11 @@ func (w *watcher) stops(s *snapshot.Snapshot, sl *snapshot.Slot) {
 		prepared := false
 		for _, live := range sl.Live {
 			o := live.Task
-			ran := w.runs[o.ID]
-			proof = proof || o.Status.State == api.TaskStateRunning && !ran.IsZero() && s.Now.Sub(ran)+w.s.prop.later >= s.Rollout.Config.Window // a report may be late
+			ran, window := w.runs[o.ID], s.Rollout.Config.Window
+			if was := w.before[o.ID]; was != nil && moves(was) {
+				window = s.Updates.Window // also after a rollback
+			}
+			proof = proof || o.Status.State == api.TaskStateRunning && !ran.IsZero() && s.Now.Sub(ran)+w.s.prop.later >= window // a report may be late
 			if label(o, labelPromoted) != "" || isCanary(o) {
 				if proof = serving(o) && !isCanary(o); !proof && o.Status.State == api.TaskStateRunning && !live.Outdated {
 					w.violation("task %s was stopped before the canary beside it had the traffic", t.ID)
