@@ -134,12 +134,24 @@ func (s *Stack) jobsOfReturning(d *deploys.Deploy) map[string]*api.ServiceSpec {
 		}
 		for _, name := range s.awaitedBy(d, it, undone) {
 			spec := s.Spec(release, name)
-			if spec != nil && hasJobMode(spec) && s.revisionOf(release, name).Outcome != revision.Failed {
+			if spec != nil && hasJobMode(spec) && !s.onlyFailed(release, name) {
 				jobs[name] = spec
 			}
 		}
 	}
 	return jobs
+}
+
+// onlyFailed reports whether a job has failed in a release, and had not completed with that spec in an earlier one.
+func (s *Stack) onlyFailed(release *Release, job string) bool {
+	if s.revisionOf(release, job).Outcome != revision.Failed {
+		return false
+	}
+	completed := func(r *Release) bool {
+		same := r.Number < release.Number && equivalent(s.Spec(r, job), s.Spec(release, job))
+		return same && s.revisionOf(r, job).Outcome == revision.Completed
+	}
+	return s.last(completed) == nil
 }
 
 // awaitedBy returns the services that an item waits for, now or once it is undone. It leaves out those that others have deployed since.
