@@ -19,7 +19,8 @@ import (
 
 // checkRelease compares a stacked service with its migration when a command has changed its version. It must precede read.
 func (s *service) checkRelease(tx store.ReadTx, stored *api.Service) {
-	job := storepeek.ServiceNamed(tx, operator.MigrationName(stored.Spec.Annotations.Name))
+	name := stored.Spec.Annotations.Name // s has none before its first read
+	job := storepeek.ServiceNamed(tx, operator.MigrationName(name))
 	if job == nil || stored.Meta.Version.Index < s.version {
 		return
 	}
@@ -37,14 +38,14 @@ func (s *service) checkRelease(tx store.ReadTx, stored *api.Service) {
 		return
 	}
 	if ran && status.State >= api.UpdateStatus_ROLLBACK_STARTED {
-		s.w.broken(sim.Released, "the rollback of %s runs its migration", s.name)
+		s.w.broken(sim.Released, "the rollback of %s runs its migration", name)
 	}
-	if ran && s.w.versionsOf(s.name).migrated == spec[schedule.Version] {
+	if ran && s.w.versionsOf(name).migrated == spec[schedule.Version] {
 		return // its own migration has completed, and the next deploy has begun since the last check
 	}
 	migration, err := operator.JobSettings(job.Spec.Task.GetContainer().Env)
 	if err != nil || migration[schedule.Version] != spec[schedule.Version] {
-		s.w.broken(sim.Released, "%s has %v, and its migration %v: %v", s.name, spec, migration, err)
+		s.w.broken(sim.Released, "%s has %v, and its migration %v: %v", name, spec, migration, err)
 	}
 }
 
