@@ -105,8 +105,7 @@ func (s *service) change(spec schedule.Service) {
 	if len(s.specs) > 0 && spec[schedule.Eject] > s.spec[schedule.Eject] {
 		s.ejectsSince = time.Now()
 	}
-	hasCanaries := spec.Has(schedule.Canaries) && !s.rollsBack // a rollback may name a revision that was never promoted
-	s.held = s.held && hasCanaries && !spec.Has(schedule.PromoteAfter)
+	s.held = s.held && spec.Has(schedule.Canaries) && !spec.Has(schedule.PromoteAfter)
 	s.spec, s.specs, s.changed = spec, append(s.specs, spec), time.Now()
 	s.specTimes = append(s.specTimes, s.changed)
 }

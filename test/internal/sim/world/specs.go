@@ -133,6 +133,7 @@ func (s *service) read(stored *api.Service) {
 	if spec != s.spec {
 		s.change(spec)
 	}
+	s.held = s.held && !s.rollsBack // a rollback may name a revision that was never promoted, even the present one
 	s.checkTarget(stored)
 }
 
