@@ -51,6 +51,7 @@ func (s *service) keepConnection(m *machine) {
 	case !others || slices.Contains(m.pool(s.name), p):
 	case p.m.isolated() && m.awake() && !m.isolated() && p.m.unpluggedAlone(m) && p.knownTo[m].After(p.m.together[m]):
 		why = "its machine is lost"
+	case p.backup != nil: // it has left the pool to drain, not for its health
 	case p.m.awake() && m == p.m && within(0, p.recovers()) && !within(traffic.RecoveryGrace, p.alone) && p.ordered.IsZero() && !p.unready() && p.m.leaving.IsZero() &&
 		!slices.ContainsFunc(s.specs, func(c schedule.Service) bool { return c.Has(schedule.KeepConnections) }):
 		why = "it is withdrawn"
