@@ -29,13 +29,17 @@ func (c *client) excuse(t target) (promise.Excuse, *process) {
 		return e, healthy[0]
 	}
 	// The node knows that the target is broken, so it must be unaware of every healthy task.
-	var e promise.Excuse
+	excuse := promise.NewTask
 	for _, p := range healthy {
-		if e = c.excuseOmission(p, t); e == promise.None {
+		e := c.excuseOmission(p, t)
+		if e == promise.None {
 			return e, p
 		}
+		if e != promise.NewTask { // a new task is not the cause while the node misses an older one too
+			excuse = e
+		}
 	}
-	return e, healthy[0]
+	return excuse, healthy[0]
 }
 
 // couldUse reports whether a process is healthy, the client reaches it, and the operator wants it in traffic.
