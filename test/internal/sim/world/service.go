@@ -17,6 +17,7 @@ type service struct {
 	spec              schedule.Service
 	specs             []schedule.Service // all so far
 	specTimes         []time.Time        // when each was read
+	filledForSole     bool               // the preset has added the probe setting of a single replica with data
 	changed           time.Time          // by the last command or rollback
 	paused            bool               // a failure had paused its update when it was last scaled
 	showsPause        bool               // the store says that a failure has paused it

@@ -130,11 +130,24 @@ func (s *service) read(stored *api.Service) {
 	if u != nil {
 		s.w.logf("    %s v%d is %v: %s", s.name, spec[schedule.Version], u.State, u.Message)
 	}
+	s.readFilled(stored)
 	if spec != s.spec {
 		s.change(spec)
 	}
 	s.held = s.held && !s.rollsBack // a rollback may name a revision that was never promoted, even the present one
 	s.checkTarget(stored)
+}
+
+// readFilled notes a rollback to a revision that the preset has filled in for another number of replicas. That
+// changes the spec of the tasks, even if the operator's settings are the same.
+func (s *service) readFilled(stored *api.Service) {
+	filled := facts.Filled(stored.Spec.Annotations.Labels).Has(facts.ReplaceAfter)
+	if filled != s.filledForSole && s.askedBack {
+		for _, p := range s.processes {
+			p.outdated = true
+		}
+	}
+	s.filledForSole = filled
 }
 
 // checkTarget judges the spec to which a failed update has returned, or would.
