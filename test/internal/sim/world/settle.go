@@ -117,6 +117,8 @@ func (s *service) deviation(d satl.Diagnosis) string {
 			return fmt.Sprintf("%v is outdated", p)
 		case p.answers() && (p.routed || p.unready()) && !s.unpromoted(p):
 			serving++
+		case p.answers() && s.unpromoted(p) && s.takesOnlyCanary(p.m):
+			serving++
 		}
 	}
 	least, most := s.replicas(), s.replicas()
@@ -136,6 +138,17 @@ func (s *service) deviation(d satl.Diagnosis) string {
 		return "its rollout does not end"
 	}
 	return ""
+}
+
+// takesOnlyCanary reports whether the constraint of a global service's old version rules a machine out.
+func (s *service) takesOnlyCanary(m *machine) bool {
+	for _, spec := range slices.Backward(s.specs) {
+		runs := func(p *process) bool { return p.revision == spec.Revision() && !s.unpromoted(p) }
+		if slices.ContainsFunc(s.running(), runs) {
+			return spec.Has(schedule.Global) && !m.satisfies(spec)
+		}
+	}
+	return false
 }
 
 // explains reports whether the diagnosis is broken by a problem, and the service really has one.
