@@ -247,13 +247,22 @@ func (c *client) answerer(t target) *process {
 	if p == nil || !from.carries(p.m) {
 		return nil
 	}
-	if relay := p.m.relays[t.addr]; p.m != from && len(relay) > 0 {
-		p, from = p.m.processAt(relay[c.sent%len(relay)]), p.m
+	if next, relayed := c.relayOf(t); relayed {
+		p, from = next, p.m
 	}
 	if p == nil || p.service.name != c.s.name || !c.servedBy(p) || !from.carries(p.m) {
 		return nil
 	}
 	return p
+}
+
+// relayOf reports whether the machine of a target passes the next request on, and returns the process there, or nil.
+func (c *client) relayOf(t target) (next *process, relayed bool) {
+	relay := t.p.m.relays[t.addr]
+	if t.p.m == c.m || len(relay) == 0 {
+		return nil, false
+	}
+	return t.p.m.processAt(relay[c.sent%len(relay)]), true
 }
 
 // servedBy reports whether a process would answer the client. Only the published port can be wrong.

@@ -3,6 +3,7 @@
 package world
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -62,7 +63,7 @@ func (c *client) couldUse(p *process) bool {
 func (c *client) excuseTarget(t target) promise.Excuse {
 	p := t.p
 	if p != nil {
-		if e := c.excuseFault(p); e != promise.None {
+		if e := cmp.Or(c.excuseFault(p), c.excuseRelay(t)); e != promise.None {
 			return e
 		}
 	}
@@ -76,6 +77,17 @@ func (c *client) excuseTarget(t target) promise.Excuse {
 		return promise.Reconnecting
 	}
 	return promise.None
+}
+
+// excuseRelay returns why the machine of a target need not know yet that the one to which it relays is lost.
+func (c *client) excuseRelay(t target) promise.Excuse {
+	next, _ := c.relayOf(t)
+	if next == nil || t.p.m.reaches(next.m) {
+		return promise.None
+	}
+	there := *c
+	there.m = t.p.m
+	return there.excuseBrokenLink(next)
 }
 
 // awaitsRecovery reports whether a process, which may be nil, keeps its address because an outage of
