@@ -26,7 +26,7 @@
 // # Where each rule is
 //
 //	whether the service can rely on a task      the table roles in internal/snapshot/role.go
-//	why a task has to go, whoever stops it      the table departures in the same file
+//	the causes for which a task has to go       the table departures in the same file
 //	a cause, and how its replacements differ    the table in internal/cause/cause.go: kind of successor, overlap, window
 //	what each rule for an overlap means         internal/snapshot/overlap.go
 //	the steps, and when a successor is proven   internal/intent/replace.go

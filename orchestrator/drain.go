@@ -117,7 +117,7 @@ func withStandIn(t *snapshot.Task, why cause.Cause) intent.Replace {
 // second has its turn, and the first is retried last. If the node shuts down instead, all three get one at once.
 func planNewStandIns(s *snapshot.Snapshot) (intents []intent.Intent) {
 	room := s.Updates.AtATime()
-	var waiting snapshot.List
+	var waiting []intent.Replace
 	for _, sl := range s.Slots {
 		room -= len(sl.StandIns)
 		if len(sl.StandIns) > 0 {
@@ -134,18 +134,19 @@ func planNewStandIns(s *snapshot.Snapshot) (intents []intent.Intent) {
 				intents = append(intents, intent.Wait(retry))
 				continue
 			}
-			waiting = append(waiting, t)
+			waiting = append(waiting, withStandIn(t, why))
 			break
 		}
 	}
-	slices.SortStableFunc(waiting, func(a, b *snapshot.Task) int {
+	slices.SortStableFunc(waiting, func(x, y intent.Replace) int {
+		a, b := x.Old[0], y.Old[0]
 		return cmp.Or(a.State.Drain.StandInFailedAt.Compare(b.State.Drain.StandInFailedAt), cmp.Compare(a.Reported, b.Reported))
 	})
 	begun := 0
-	for _, t := range waiting {
-		hasTurn := begun < room || t.Has(cause.Shutdown) // only a shutdown cannot wait
+	for _, r := range waiting {
+		hasTurn := begun < room || r.Cause == cause.Shutdown // only a shutdown cannot wait
 		if hasTurn && begun < intent.MaxCreated {
-			intents = append(intents, withStandIn(t, standInCause(s, t)))
+			intents = append(intents, r)
 			begun++
 		}
 	}
