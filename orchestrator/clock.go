@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/moby/swarmkit/v2/protobuf/ptypes"
+
 	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
@@ -61,10 +63,10 @@ func atMostNow(t *snapshot.Task, now time.Time, nth int) *snapshot.Draft {
 		d.State.Restart.Used.Times = append(d.State.Restart.Used.Times, atMost(at, now))
 	}
 	if task.CreatedAt(t.Task).After(now) {
-		d.Meta.CreatedAt = task.Timestamp(now.Add(-time.Duration(nth)))
+		d.Meta.CreatedAt = ptypes.MustTimestampProto(now.Add(-time.Duration(nth)))
 	}
 	if task.Since(t.Task).After(now) {
-		d.Status.AppliedAt = task.Timestamp(now) // used unless the node's own timestamp is older
+		d.Status.AppliedAt = ptypes.MustTimestampProto(now) // used unless the node's own timestamp is older
 	}
 	return d
 }

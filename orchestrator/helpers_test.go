@@ -11,6 +11,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 
 	"satld/internal/model/condition"
 	"satld/internal/model/rolloutstate"
@@ -29,7 +30,7 @@ var (
 	serving     = condition.Serving
 	createdAt   = task.CreatedAt
 	newestFirst = task.NewestFirst
-	timestamp   = task.Timestamp
+	timestamp   = ptypes.MustTimestampProto
 )
 
 func firstOf(tasks []*api.Task, matches func(*api.Task) bool) *api.Task {

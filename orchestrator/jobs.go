@@ -7,6 +7,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 	"github.com/robfig/cron/v3"
 
 	"satld/internal/model/crontab"
@@ -16,7 +17,6 @@ import (
 	"satld/orchestrator/internal/job"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
 )
 
@@ -97,6 +97,6 @@ func (u update) keepRun() {
 	u.next.JobStatus = old.JobStatus.Copy()
 	if !jobrun.SameSchedule(&old.Spec, &u.next.Spec) {
 		// Times of the new schedule that lie in the past were never due.
-		u.next.JobStatus.LastExecution = task.Timestamp(u.Now)
+		u.next.JobStatus.LastExecution = ptypes.MustTimestampProto(u.Now)
 	}
 }

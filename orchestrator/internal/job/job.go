@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 
 	"satld/internal/model/jobrun"
 	"satld/internal/model/restart"
@@ -136,7 +137,7 @@ func (r *run) planSchedule(s *snapshot.Snapshot) []intent.Intent {
 	}
 	service := s.Service.Copy()
 	service.JobStatus.JobIteration.Index++
-	service.JobStatus.LastExecution = task.Timestamp(s.Now)
+	service.JobStatus.LastExecution = ptypes.MustTimestampProto(s.Now)
 	service.UpdateStatus = nil
 	write := intent.Write{Reason: "job is due", Service: service}
 	if r.Complete() && !revision.Settled(s.Tx, s.Service) { // later runs must not undo that

@@ -8,6 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
+	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 
 	"satld/healthcheck"
 	"satld/internal/model/condition"
@@ -86,7 +87,7 @@ func (s *Snapshot) Again(old *Task, key Key) *Draft {
 
 func (s *Snapshot) taskOf(service *api.Service, key Key) *Draft {
 	t := &Draft{Task: swarm.NewTask(s.Cluster, service, key.Number, key.NodeID)}
-	t.Status.Timestamp, t.DesiredState = task.Timestamp(s.Now), api.TaskStateReady
+	t.Status.Timestamp, t.DesiredState = ptypes.MustTimestampProto(s.Now), api.TaskStateReady
 	labels := s.WithDefaults(t.ServiceAnnotations.Labels)
 	if facts.FitIn(labels).Optional() {
 		labels = s.ProbeFit().Put(labels)

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
@@ -49,11 +48,6 @@ func StartedAt(t *api.Task) time.Time { return loop.Later(CreatedAt(t), taskstat
 // NewestFirst orders tasks by their creation.
 func NewestFirst(a, b *api.Task) int {
 	return cmp.Or(CreatedAt(b).Compare(CreatedAt(a)), strings.Compare(b.ID, a.ID))
-}
-
-// Timestamp converts a time for the store.
-func Timestamp(t time.Time) *gogotypes.Timestamp {
-	return &gogotypes.Timestamp{Seconds: t.Unix(), Nanos: int32(t.Nanosecond())}
 }
 
 // Ended reports whether a task will never run again.
