@@ -189,6 +189,17 @@ func emptyDir(dir string) error {
 // Get finds an image by reference, ID or unique prefix of an ID.
 func (s *Store) Get(ref string) (Image, error) { return s.images.get(ref) }
 
+// Layers returns the files of an image, without mounting it. They vanish if the image is removed.
+func (s *Store) Layers(ref string) (fstree.Stack, error) {
+	images, err := s.images.hold(ref)
+	if err != nil {
+		return nil, err
+	}
+	layers := layersOf(images)
+	defer s.layers.release(layers)
+	return dirsOf(s.layers.trees(layers)), nil
+}
+
 // List returns all images, newest first.
 func (s *Store) List() []Image { return s.images.list() }
 

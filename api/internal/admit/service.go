@@ -53,6 +53,7 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 	admitted.Warnings = append(admitted.Warnings, k.addressWarnings(spec)...)
 	admitted.Warnings = append(admitted.Warnings, k.releaseWarnings(spec)...)
 	admitted.Warnings = append(admitted.Warnings, k.deviceWarnings(spec)...)
+	admitted.Warnings = append(admitted.Warnings, k.probeProgramWarnings(spec, admitted.Probe)...)
 	onHost, err := k.resolveNetworks(ctx, spec)
 	if err != nil {
 		return nil, Result{}, err
@@ -93,6 +94,7 @@ func (k *Checker) Preview(spec *swarm.ServiceSpec, current *api.Service) (next *
 		return nil, nil, err
 	}
 	admitted.Warnings = append(admitted.Warnings, k.deviceWarnings(spec)...)
+	admitted.Warnings = append(admitted.Warnings, k.probeProgramWarnings(spec, admitted.Probe)...)
 	admitted.Warnings = append(admitted.Warnings, majorityWarnings(current, next)...)
 	return next, append(admitted.Warnings, escape.Lines(hostAccessWarnings(current, next))...), nil
 }

@@ -33,12 +33,7 @@ func Check(spec jail.Spec) (*program.Defect, error) {
 		return nil, fmt.Errorf("the working directory %s is not a directory", spec.Cwd)
 	}
 	c := program.Container{Files: v, Env: spec.Env, Dir: spec.Cwd, OS: platform.OS, Arch: runtime.GOARCH}
-	// The arguments are left out, because a shell may cope with a flawed script.
-	d := c.Inspect(program.Failure{Argv: spec.Args[:1], ExitCode: -1})
-	if d != nil && d.Kind == program.NoLoader && platform.OS == "freebsd" {
-		return nil, nil // the kernel has other places for a loader
-	}
-	return d, nil
+	return c.PredictProgram(spec.Args), nil
 }
 
 func viewOf(spec jail.Spec) (view, error) {

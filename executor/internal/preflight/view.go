@@ -15,10 +15,8 @@ import (
 
 	"satld/internal/host/fstree"
 	"satld/internal/host/mounttable"
+	"satld/internal/host/program"
 )
-
-// maxLinks is how many symbolic links a path may lead through, as in Linux.
-const maxLinks = 40
 
 // errUnknown is the error for a file in a mount whose content is not known yet.
 var errUnknown = errors.ErrUnsupported
@@ -72,30 +70,7 @@ func (v view) lstat(name string) (mode fs.FileMode, link string, err error) {
 	return st.Mode(), link, err
 }
 
-// resolve follows the links in a path. Missing names stay: the runtime creates those that lead to a mount.
-func (v view) resolve(name string) (string, error) {
-	at, todo := "/", strings.Split(name, "/")
-	for links := 0; len(todo) > 0; {
-		next := path.Join(at, todo[0])
-		todo = todo[1:]
-		_, link, err := v.lstat(next)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errUnknown) {
-			return "", err
-		}
-		if link == "" {
-			at = next
-			continue
-		}
-		if links++; links > maxLinks {
-			return "", syscall.ELOOP
-		}
-		if path.IsAbs(link) {
-			at = "/"
-		}
-		todo = append(strings.Split(link, "/"), todo...)
-	}
-	return at, nil
-}
+func (v view) resolve(name string) (string, error) { return program.FollowLinks(name, v.lstat) }
 
 // Mode implements program.Files.
 func (v view) Mode(name string) (fs.FileMode, error) {

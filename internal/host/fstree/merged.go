@@ -19,7 +19,8 @@ type mergedDir []string
 // mergedFile is a file in a mergedDir.
 type mergedFile struct {
 	unix.Stat_t
-	dir mergedDir // its content if it is a directory
+	path string    // in the uppermost layer that has it
+	dir  mergedDir // its content if it is a directory
 }
 
 // file returns the file called name, or ok = false if there is none.
@@ -40,12 +41,12 @@ func (d mergedDir) file(name string) (found mergedFile, ok bool, err error) {
 			return found, ok, nil
 		case st.Mode&unix.S_IFMT != unix.S_IFDIR:
 			if !ok {
-				found, ok = mergedFile{Stat_t: st}, true
+				found, ok = mergedFile{Stat_t: st, path: p}, true
 			}
 			return found, ok, nil // it hides what is below
 		}
 		if !ok {
-			found.Stat_t, ok = st, true
+			found.Stat_t, found.path, ok = st, p, true
 		}
 		found.dir = append(found.dir, p)
 		if isOpaque(p) || exists(filepath.Join(p, whiteoutOpaque)) || exists(filepath.Join(layer, WhiteoutPrefix+name)) {

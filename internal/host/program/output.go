@@ -55,16 +55,21 @@ func (f Failure) blamed(complaint *regexp.Regexp) string {
 		return program
 	}
 	command := strings.Join(f.Argv, " ")
-	for _, next := range fallback.FindAllStringSubmatch(command[strings.LastIndex(command, program)+1:], -1) {
-		if !slices.Contains([]string{"exit", "false"}, path.Base(next[1])) {
-			return ""
-		}
+	if hasFallback(command[strings.LastIndex(command, program)+1:]) {
+		return ""
 	}
 	// Other programs complain in the same words about their data.
 	if ran := regexp.MustCompile(`(?:^|-c |[;&|(] ?|exec )` + regexp.QuoteMeta(program) + `(?:$|[\s;&|)])`); !ran.MatchString(command) {
 		return ""
 	}
 	return program
+}
+
+// hasFallback reports whether a shell line has a command after "||" that does more than set the exit code.
+func hasFallback(line string) bool {
+	return slices.ContainsFunc(fallback.FindAllStringSubmatch(line, -1), func(next []string) bool {
+		return !slices.Contains([]string{"exit", "false"}, path.Base(next[1]))
+	})
 }
 
 // NotFound returns the program that the output reports as missing, if that explains the failure, or "". Shells say
