@@ -12,7 +12,7 @@ import (
 )
 
 // TestBoundsOfProfiles checks the bounds of all profiles but docker, which
-// TestBounds covers.
+// TestSpecification covers.
 func TestBoundsOfProfiles(t *testing.T) {
 	const never = forever
 	for _, c := range []struct {

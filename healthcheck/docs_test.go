@@ -70,7 +70,7 @@ func limitsTable() [][]string {
 	}
 }
 
-// boundsTable shows detection times. TestBounds checks the code against fixed numbers.
+// boundsTable shows detection times. TestSpecification checks the code against fixed numbers.
 func boundsTable(t *testing.T) [][]string {
 	rows := [][]string{{"interval", "retries", "sustained failure needed", "worst case out of the pool"}}
 	for _, b := range specBounds {
@@ -276,16 +276,15 @@ const grace = 10 * sec // stop_grace_period's default
 
 // specBound is a row of the table of detection times.
 type specBound struct {
-	hc               container.HealthConfig
-	note             string
-	sustained, worst time.Duration
+	hc   container.HealthConfig
+	note string
 }
 
 var specBounds = []specBound{
-	{container.HealthConfig{}, " (both unset)", 10 * sec, 39 * sec},
-	{container.HealthConfig{Retries: 4}, " (unset)", 20 * sec, 55 * sec},
-	{container.HealthConfig{Interval: 10 * sec, Retries: 3}, " (explicit)", 30 * sec, 95 * sec},
-	{container.HealthConfig{Interval: 30 * sec, Timeout: 30 * sec, Retries: 3}, " (Docker's, explicit)", 90 * sec, 255 * sec},
+	{container.HealthConfig{}, " (both unset)"},
+	{container.HealthConfig{Retries: 4}, " (unset)"},
+	{container.HealthConfig{Interval: 10 * sec, Retries: 3}, " (explicit)"},
+	{container.HealthConfig{Interval: 30 * sec, Timeout: 30 * sec, Retries: 3}, " (Docker's, explicit)"},
 }
 
 // settings returns the settings of a published service with that healthcheck.
@@ -299,13 +298,4 @@ func (b specBound) settings(t *testing.T) Settings {
 		t.Fatalf("%v %v", ok, err)
 	}
 	return s
-}
-
-func TestBounds(t *testing.T) {
-	for _, b := range specBounds {
-		s := b.settings(t)
-		if Sustained(s) != b.sustained || WorstCase(s, grace) != b.worst {
-			t.Errorf("%+v: sustained %v, worst case %v; want %v, %v", b.hc, Sustained(s), WorstCase(s, grace), b.sustained, b.worst)
-		}
-	}
 }

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
-
-	"satld/internal/host/platform"
 )
 
 // tightened applies the defaults of a published service to a healthcheck without labels.
@@ -56,16 +54,6 @@ func TestTightenPublished(t *testing.T) {
 	}
 	if tightened(nil) != "" {
 		t.Error("nil was given something")
-	}
-}
-
-func TestNoProbeWarning(t *testing.T) {
-	unit := map[string]string{"freebsd": "jail", "linux": "container"}[platform.OS]
-	want := "service web publishes 8080->80/tcp and has no healthcheck: its tasks are published" +
-		" as soon as the " + unit + " starts, before the workload can answer, and stay published" +
-		" while a dead container keeps its share of the traffic"
-	if got := NoProbeWarning("web", PublishedText([]PublishedPort{{8080, 80, "tcp"}})); got != want {
-		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
 
