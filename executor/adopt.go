@@ -157,7 +157,7 @@ func (a *adoption) adoptRunning(ctx context.Context, c *Container) {
 	if !running {
 		log.Info("container ended while the daemon was down")
 		a.bg.Go(func() {
-			a.supervisor.supervise(c, rec.RuntimeID())
+			a.supervisor.supervise(c, rec.RuntimeID(), a.supervisor.newHealthNode(c))
 			if rec.ManuallyStopped { // its end has planned no restart
 				c.change((*Record).PlanStartWithDaemon)
 				a.supervisor.restartWhenDue(c)

@@ -69,7 +69,7 @@ func (r *run) moveClients(ctx context.Context) {
 // mayHaveQueue reports whether the task is busy, or may be because the other tasks are. before is the last
 // result: a task that becomes calm later, such as its successor, says nothing about that queue.
 func (r *run) mayHaveQueue(before bool) bool {
-	if r.c.load.Load().rulesOutQueue() {
+	if standing, _ := r.health.Recorded(); standing.NoQueue {
 		return false
 	}
 	choice := r.backends.choice(r.c.record())

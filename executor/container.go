@@ -71,11 +71,11 @@ type Container struct {
 
 	probing sync.Map // has the addresses from which its probes are connected, as netip.AddrPort
 
-	probesOpened atomic.Int64              // how many connections
-	load         atomic.Pointer[loadWatch] // of its run, if that is probed
-	listeners    listeners                 // the last sample, taken while its probe failed
-	stall        stallSample               // the last one, taken while its probe timed out
-	inspected    inspection                // of its probe's command
+	probesOpened atomic.Int64 // how many connections
+	checking     sync.Mutex   // held while it is checked for ejection, so that its watches follow each other
+	listeners    listeners    // the last sample, taken while its probe failed
+	stall        stallSample  // the last one, taken while its probe timed out
+	inspected    inspection   // of its probe's command
 }
 
 // runExit is how a run ended. Clients that wait for that may read it after the next run has begun.

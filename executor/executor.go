@@ -151,7 +151,7 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 	records := &recordStore{dir: dir, write: cfg.write, bg: bg, log: log}
 	operator := newOperatorState(dir)
 	backends := &backends{traffic: cfg.Traffic, table: optional[table](cfg.Traffic), networks: cfg.Networks, operator: operator, log: log}
-	probes := &probes{prober: cfg.Prober, maker: optional[probeMaker](cfg.Prober), runtime: cfg.Runtime, networks: cfg.Networks, sampler: optional[sampler](cfg.Networks), jailFirst: cfg.JailFirst, bg: bg, log: log}
+	probes := &probes{prober: cfg.Prober, judge: optional[reconsiderer](cfg.Prober), maker: optional[probeMaker](cfg.Prober), runtime: cfg.Runtime, networks: cfg.Networks, sampler: optional[sampler](cfg.Networks), jailFirst: cfg.JailFirst, bg: bg, log: log}
 	reports := &reporter{
 		dir: dir, runtime: cfg.Runtime, leader: cfg.Leader, probes: probes, bg: bg, log: log,
 		space: optional[spaceMeter](cfg.Volumes), owners: optional[addressBook](cfg.Traffic), cpu: optional[cpuMeter](cfg.Runtime),

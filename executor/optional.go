@@ -55,6 +55,7 @@ type (
 	probeMaker interface {
 		NewProbe(s healthcheck.Settings, t probe.Target) probe.Probe
 	}
+	reconsiderer  interface{ Reconsider(id string) }
 	addressKeeper interface {
 		Kept(networkID string, o network.Owner) netip.Addr
 	}
@@ -96,6 +97,7 @@ var (
 	_ sampler       = (*network.Manager)(nil)
 	_ serverLister  = (*network.Manager)(nil)
 	_ addressKeeper = (*network.Manager)(nil)
+	_ reconsiderer  = (*healthcheck.Monitor)(nil)
 	_ volumeLister  = (*volume.Store)(nil)
 	_ spaceMeter    = (*volume.Store)(nil)
 	_ pauseGuard    = (*jail.Manager)(nil)
@@ -122,6 +124,7 @@ func (absent) Confirm(context.Context) error                           { return 
 func (absent) AnnounceStop(context.Context, string) error              { return nil }
 func (absent) SetStage(string, traffic.Stage)                          {}
 func (absent) SetListeners(string, []netip.AddrPort)                   {}
+func (absent) Reconsider(string)                                       {}
 func (absent) Served(string) bool                                      { return false }
 func (absent) Ejected(string) bool                                     { return false }
 func (absent) FailOpen() []string                                      { return nil }

@@ -12,12 +12,14 @@ import (
 
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
+	"satld/internal/model/taskhealth"
 	"satld/jail"
 )
 
 // probes starts and stops the probing of containers, and returns their health.
 type probes struct {
 	prober    Prober
+	judge     reconsiderer
 	maker     probeMaker
 	runtime   jail.Runtime
 	networks  Networks
@@ -31,24 +33,23 @@ type probes struct {
 func (c *Container) readyID() string { return c.id + "/ready" }
 
 // start begins to probe a container's run.
-func (p *probes) start(c *Container, policy healthcheck.Policy, pid int, adopted bool, load *loadWatch) {
+func (p *probes) start(c *Container, policy healthcheck.Policy, pid int, adopted bool, node *healthNode) {
 	rec := c.record()
-	c.load.Store(load)
-	watch := func(id string, s healthcheck.Settings, v verdict) healthcheck.Watch {
+	watch := func(id string, role taskhealth.Role, s healthcheck.Settings, v verdict) healthcheck.Watch {
 		made := p.maker.NewProbe(s, p.target(c, rec, pid))
 		return healthcheck.Watch{
 			ID: id, TaskID: rec.TaskID, Service: rec.ServiceID, Started: rec.Started, Proof: c.proof(),
 			Adopted: adopted, Proved: adopted && !v.Pending && !v.Waived && s.GatesRunning(), Withdrawn: adopted && v.Reason != "",
 			Settings: s, Probe: made, Changed: c.addVerdict, Failing: c.countFailing,
-			Around: load.around(id, s, made),
+			Node: node, Role: role,
 		}
 	}
-	live := watch(c.id, policy.Settings, rec.Live)
+	live := watch(c.id, taskhealth.Live, policy.Settings, rec.Live)
 	live.Required, live.Waived, live.FastestPass = c.requirements, rec.Live.Waived, rec.FastestPass
 	live.Current = func() healthcheck.Settings { return c.record().Probing().Settings }
 	p.prober.Watch(live)
 	if policy.Ready != nil {
-		p.prober.Watch(watch(c.readyID(), policy.Ready.Settings, rec.Ready))
+		p.prober.Watch(watch(c.readyID(), taskhealth.Ready, policy.Ready.Settings, rec.Ready))
 	}
 	if rec.State == Paused {
 		p.pause(c)
@@ -59,7 +60,6 @@ func (p *probes) start(c *Container, policy healthcheck.Policy, pid int, adopted
 func (p *probes) pause(c *Container) {
 	p.prober.Pause(c.id)
 	p.prober.Pause(c.readyID())
-	c.load.Load().abandonLate(false)
 }
 
 // resume undoes pause.
@@ -120,7 +120,7 @@ func (p *probes) stop(c *Container) {
 	keep(c.id, &c.health)
 	keep(c.readyID(), &c.readiness)
 	err := p.bg.bounded(probeStopTimeout, func(ctx context.Context) error {
-		return errors.Join(p.prober.Remove(ctx, c.id), p.prober.Remove(ctx, c.readyID()), c.load.Load().end(ctx))
+		return errors.Join(p.prober.Remove(ctx, c.id), p.prober.Remove(ctx, c.readyID()))
 	})
 	if err != nil {
 		p.log.with(c.record()).Warn("probe still running", "err", err)

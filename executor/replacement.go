@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"satld/internal/model/condition"
+	"satld/internal/model/taskhealth"
 	"satld/internal/model/traits"
 )
 
@@ -57,20 +58,16 @@ type answer struct {
 	err     error
 }
 
-// requestReplacement asks the leader whether an unhealthy task may be stopped, unless a request is under way or was
-// just refused. Meanwhile the task is withdrawn, and still probed.
+// requestReplacement asks the leader whether an unhealthy task may be stopped, unless the judge spares it, or a request
+// is under way or was just refused. Meanwhile the task is withdrawn, and still probed.
 func (r *run) requestReplacement(rec Record) {
-	switch watch := r.c.load.Load(); {
-	case !rec.Replaceable():
+	switch standing, _ := r.health.Recorded(); {
+	case !rec.Replaceable(), standing.Spared == taskhealth.Excused:
 		r.leaderless = time.Time{}
-	case watch.spares(rec):
-		watch.giveLastCall()
-		r.askAgain = time.After(permissionInterval)
+	case standing.Spared == taskhealth.InDoubt:
 	case !r.needsPermission(rec):
 		r.stopUnhealthy("task unhealthy: withdrawn, stopping")
 	case r.answer != nil, r.askAgain != nil:
-	case rec.Outage.Service != "": // its next probe lifts the verdict
-		r.leaderless, r.askAgain = time.Time{}, time.After(permissionInterval)
 	default:
 		answers := make(chan answer, 1)
 		r.answer = answers

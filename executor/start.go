@@ -302,6 +302,7 @@ func (s *supervisor) started(ctx context.Context, c *Container, pid int, at time
 	}
 	s.backends.update(publishCtx, c)
 	cancel()
+	health := s.newHealthNode(c)
 	if rec.Phase.Stops() {
 		log.Info("continuing interrupted stop")
 		c.mu.Lock()
@@ -309,9 +310,9 @@ func (s *supervisor) started(ctx context.Context, c *Container, pid int, at time
 		c.mu.Unlock()
 		loop.Nudge(c.wake)
 	} else if policy.Probed {
-		s.probes.start(c, policy, pid, adopted, &loadWatch{supervisor: s, c: c})
+		s.probes.start(c, policy, pid, adopted, health)
 	}
-	s.bg.Go(func() { s.supervise(c, rec.RuntimeID()) })
+	s.bg.Go(func() { s.supervise(c, rec.RuntimeID(), health) })
 	return nil
 }
 

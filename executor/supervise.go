@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"satld/executor/internal/stop"
+	"satld/internal/model/taskhealth"
 	"satld/internal/util/loop"
 	"satld/jail"
 )
@@ -20,6 +21,9 @@ type run struct {
 	c    *Container
 	ctx  context.Context // ends with the process
 	done <-chan struct{}
+
+	health *healthNode
+	facts  taskhealth.Facts // as the judge of its health has last been told
 
 	stop         stop.State
 	interrupt    context.CancelFunc // ends the stop's action
@@ -33,11 +37,11 @@ type run struct {
 }
 
 // supervise owns one run of a container until all its processes have ended.
-func (s *supervisor) supervise(c *Container, id string) {
+func (s *supervisor) supervise(c *Container, id string, health *healthNode) {
 	ctx, cancel := context.WithCancel(s.bg.ctx)
 	defer cancel()
 	_, done := c.run()
-	r := &run{supervisor: s, c: c, ctx: ctx, done: done, interrupt: func() {}}
+	r := &run{supervisor: s, c: c, ctx: ctx, done: done, health: health, interrupt: func() {}}
 	var exit jail.Exit
 	var err error
 	ended, gone := loop.Go(func() { exit, err = s.runtime.Wait(s.bg.ctx, id) }), s.processGone(ctx, id)
@@ -55,6 +59,10 @@ func (s *supervisor) supervise(c *Container, id string) {
 		r.runWhile(servesPorts(rec), &ports, r.watchPorts)
 		r.runWhile(mayLackClients(rec), &listeners, r.awaitListener)
 		r.runWhile(rec.MayBeServer(), &lasting, r.noteLasting)
+		if facts := health.Facts(); facts != r.facts {
+			r.facts = facts
+			s.probes.judge.Reconsider(c.id)
+		}
 		r.requestReplacement(rec)
 		select {
 		case <-changed:

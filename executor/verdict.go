@@ -41,10 +41,7 @@ func (s *supervisor) handleVerdicts(c *Container, all []healthcheck.Transition) 
 		t = s.decisive(rec, first)
 		rec.Live.Apply(t)
 		rec.FastestPass = t.Health.FastestPass
-		passes := t.To == healthcheck.Healthy || t.Health.Passes > 0
-		if passes || t.Health.Excused || t.Last.Patience > 0 {
-			replaceable = false
-		}
+		replaceable = replaceable && !t.Reprieves()
 	}
 	c.change(func(r *Record) {
 		r.Live, r.Ready, r.FastestPass = rec.Live, rec.Ready, rec.FastestPass

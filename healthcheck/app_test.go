@@ -51,7 +51,7 @@ func (a *app) AttemptControl(ctx context.Context, timeout time.Duration) Result 
 	a.mu.Lock()
 	a.controls = append(a.controls, time.Since(a.t0))
 	a.mu.Unlock()
-	r := judge(ctx, timeout, probe.GatePass, answer(time.Since(a.t0)))
+	r := resultOf(ctx, timeout, probe.GatePass, answer(time.Since(a.t0)))
 	r.Control = true
 	return r
 }
@@ -62,10 +62,10 @@ func (a *app) ask(ctx context.Context, timeout time.Duration, pass probe.Codes, 
 	a.mu.Lock()
 	a.asked, a.timeouts = append(a.asked, at), append(a.timeouts, timeout)
 	a.mu.Unlock()
-	return judge(ctx, timeout, pass, answer(at))
+	return resultOf(ctx, timeout, pass, answer(at))
 }
 
-func judge(ctx context.Context, timeout time.Duration, pass probe.Codes, code int) Result {
+func resultOf(ctx context.Context, timeout time.Duration, pass probe.Codes, code int) Result {
 	r := Result{Start: time.Now(), ExitCode: 1, By: probe.Nothing, Outcome: "refused"}
 	switch {
 	case code == hangs0:

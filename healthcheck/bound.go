@@ -2,21 +2,26 @@
 
 package healthcheck
 
-import "time"
+import (
+	"time"
+
+	"satld/healthcheck/internal/durations"
+	"satld/healthcheck/internal/judge"
+)
 
 // Sustained returns how long a healthy container must fail without a break until it
 // is unhealthy, if each probe fails as soon as it begins.
 func Sustained(s Settings) time.Duration {
-	return times(s.Retries, s.Interval)
+	return durations.Times(s.Retries, s.Interval)
 }
 
 // SustainedReplace returns how long a healthy container must fail without a
 // break until it is replaced. It is the longest duration if it never is.
 func SustainedReplace(s Settings) time.Duration {
 	if s.Action != Replace {
-		return forever
+		return durations.Forever
 	}
-	return times(s.replaceAfter(), s.Interval)
+	return durations.Times(s.replaceAfter(), s.Interval)
 }
 
 // WorstCase returns the longest time that a container may get traffic after it has
@@ -27,11 +32,11 @@ func SustainedReplace(s Settings) time.Duration {
 func WorstCase(s Settings, grace time.Duration) time.Duration {
 	switch {
 	case s.Action == None:
-		return forever
+		return durations.Forever
 	case s.Action == Unroute || s.replaceAfter() > s.Retries:
 		grace = 0 // it leaves traffic before it is stopped
 	}
-	return sum(detection(s, s.Retries), grace, PoolRepair)
+	return durations.Sum(detection(s, s.Retries), grace, PoolRepair)
 }
 
 // WorstReplace returns the longest time from when a container stops answering until
@@ -39,18 +44,18 @@ func WorstCase(s Settings, grace time.Duration) time.Duration {
 // longest duration if the container is never replaced.
 func WorstReplace(s Settings, grace time.Duration) time.Duration {
 	if s.Action != Replace {
-		return forever
+		return durations.Forever
 	}
-	return sum(detection(s, s.replaceAfter()), grace)
+	return durations.Sum(detection(s, s.replaceAfter()), grace)
 }
 
 // WorstStart returns the longest time that a task may run without ever passing until
 // it is replaced. It is the longest duration if the task is never replaced, and 0 if
 // nothing waits for a pass.
 func WorstStart(s Settings) time.Duration {
-	s.Timeout = s.longestTimeout()
+	s.Timeout = s.rules().LongestTimeout()
 	worst := worstOwnStart(s)
-	if s.docker.retries == 0 || worst == 0 {
+	if s.docker.Retries == 0 || worst == 0 {
 		return worst
 	}
 	// The last retry may begin one cycle after Docker's. Without a start limit, further failures may follow.
@@ -58,7 +63,7 @@ func WorstStart(s Settings) time.Duration {
 	if s.StartLimit == 0 {
 		cycles += s.replaceAfter() - s.Retries
 	}
-	return max(worst, sum(s.dockerStart(s.Timeout), times(cycles, sum(s.StartInterval, s.Timeout)), s.Timeout))
+	return max(worst, durations.Sum(s.rules().DockerStart(s.Timeout), durations.Times(cycles, durations.Sum(s.StartInterval, s.Timeout)), s.Timeout))
 }
 
 // worstOwnStart is WorstStart without the time that Docker would allow.
@@ -68,22 +73,19 @@ func worstOwnStart(s Settings) time.Duration {
 	case s.Action == None:
 		return 0
 	case s.Profile == Gate:
-		return sum(GateBound, GateMinTimeout)
+		return durations.Sum(GateBound, GateMinTimeout)
 	case s.StartLimit > 0: // a probe that runs at the limit may end
-		return sum(first, s.StartLimit, s.Timeout)
+		return durations.Sum(first, s.StartLimit, s.Timeout)
 	case s.Action != Replace:
-		return forever
+		return durations.Forever
 	}
 	// The first failure that counts may begin one cycle after StartPeriod.
-	c := sum(s.StartInterval, s.Timeout)
+	c := durations.Sum(s.StartInterval, s.Timeout)
 	if s.StartPeriod > 0 {
-		first = max(first, sum(s.StartPeriod, c))
+		first = max(first, durations.Sum(s.StartPeriod, c))
 	}
-	return sum(first, times(s.replaceAfter()-1, c), s.Timeout)
+	return durations.Sum(first, durations.Times(s.replaceAfter()-1, c), s.Timeout)
 }
-
-// maxStartTimeout keeps sums with a start timeout from overflowing.
-const maxStartTimeout = 30 * 24 * time.Hour
 
 // startTimeout returns how long a rollout waits for a task's first pass: until
 // the task would be replaced for it, or StartPeriod and the time of all
@@ -91,9 +93,9 @@ const maxStartTimeout = 30 * 24 * time.Hour
 func startTimeout(s Settings) time.Duration {
 	worst := WorstStart(s)
 	if s.Profile == Docker && s.StartLimit == 0 && s.ReplaceAfter == 0 && s.Action == Replace {
-		worst = max(worst, sum(s.StartPeriod, times(s.Retries, cycle(s))))
+		worst = max(worst, durations.Sum(s.StartPeriod, durations.Times(s.Retries, cycle(s))))
 	}
-	return min(worst, maxStartTimeout)
+	return min(worst, judge.MaxStart)
 }
 
 // detection returns the longest time from when a container stops answering until so
@@ -101,7 +103,7 @@ func startTimeout(s Settings) time.Duration {
 // failures, because a probe may have passed just before.
 func detection(s Settings, failures int) time.Duration {
 	c := cycle(s)
-	return sum(times(failures, c), c)
+	return durations.Sum(durations.Times(failures, c), c)
 }
 
 // cycle returns the longest time from the beginning of a probe to the next.
@@ -109,27 +111,5 @@ func cycle(s Settings) time.Duration {
 	if s.FixedRate {
 		return max(s.Interval, s.Timeout)
 	}
-	return sum(s.Interval, s.Timeout)
-}
-
-// forever is the longest duration. It stands for never.
-const forever = time.Duration(1<<63 - 1)
-
-// sum adds durations that are not negative. It stops at forever.
-func sum(durations ...time.Duration) time.Duration {
-	var total time.Duration
-	for _, d := range durations {
-		if total += d; total < 0 {
-			return forever
-		}
-	}
-	return total
-}
-
-// times multiplies a duration that is not negative. It stops at forever.
-func times(n int, d time.Duration) time.Duration {
-	if d > 0 && time.Duration(n) > forever/d {
-		return forever
-	}
-	return time.Duration(n) * d
+	return durations.Sum(s.Interval, s.Timeout)
 }

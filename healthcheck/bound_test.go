@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+
+	"satld/healthcheck/internal/durations"
 )
 
 // TestBoundsOfProfiles checks the bounds of all profiles but docker, which
 // TestSpecification covers.
 func TestBoundsOfProfiles(t *testing.T) {
-	const never = forever
+	const never = durations.Forever
 	for _, c := range []struct {
 		hc                                       *container.HealthConfig
 		labels                                   string

@@ -2,13 +2,18 @@
 
 package healthcheck
 
-import "time"
+import (
+	"time"
+
+	"satld/healthcheck/internal/judge"
+	"satld/healthcheck/internal/words"
+)
 
 // Docker's defaults, for fields that the spec leaves unset, so that a spec
 // written for Docker means the same here.
 const (
 	// DefaultInterval is the wait after a probe, once the container has passed.
-	DefaultInterval = 30 * time.Second
+	DefaultInterval = judge.DockerInterval
 	// DefaultTimeout is how long a probe may run.
 	DefaultTimeout = 30 * time.Second
 	// DefaultRetries is how many failures in a row make a container unhealthy.
@@ -19,7 +24,7 @@ const (
 	// MaxStartInterval caps the default wait until the first pass, so that a
 	// long interval does not hold back a container that is ready after three
 	// seconds. 5 s is Docker's default of StartInterval.
-	MaxStartInterval = 5 * time.Second
+	MaxStartInterval = judge.DockerStartInterval
 )
 
 // Defaults for a service that publishes a port. Nothing else notices that a
@@ -35,14 +40,14 @@ const (
 
 // MinDuration is the shortest duration that a spec may ask for, as in Docker.
 // Anything shorter is a mistake in the unit, and would be a busy loop.
-const MinDuration = time.Millisecond
+const MinDuration = judge.MinWait
 
 const (
 	// MaxLog is how many results inspect shows, as in Docker.
-	MaxLog = 5
+	MaxLog = judge.MaxLog
 	// ReasonOutput is how many bytes of a probe's output an error or a log line
 	// quotes. The error is stored with the task and shown by `service ps`.
-	ReasonOutput = 200
+	ReasonOutput = words.MaxExcerpt
 )
 
 const (

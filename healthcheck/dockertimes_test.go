@@ -28,10 +28,10 @@ func playOut(s Settings, w behaviour, until time.Duration) (f fate, h Health) {
 	for now := started; now.Sub(started) < until && f.replaced == 0; {
 		if now = now.Add(NextDelay(h, s)); !h.StartBound.IsZero() && !h.StartBound.After(now) {
 			now = h.StartBound
-			h = expire(h, s)
+			h = Expire(h, s)
 		} else {
 			r, took := w(now.Sub(started))
-			if timeout := attemptTimeout(h, s, started, now); took > timeout {
+			if timeout := AttemptTimeout(h, s, started, now); took > timeout {
 				r, took = Result{ExitCode: -1, Phase: probe.PhaseRun}, timeout
 			}
 			r.Start, r.End = now, now.Add(took)

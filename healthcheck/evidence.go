@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"satld/healthcheck/internal/judge"
 	"satld/healthcheck/probe"
 	"satld/internal/host/program"
 	"satld/internal/model/condition"
@@ -22,7 +23,7 @@ const (
 )
 
 // Evidence explains a failed deploy. It is the field `gate` of the deploy's record.
-// Fold fills it in, except for what describes the task itself, which package executor adds.
+// The Monitor fills it in, except for what describes the task itself, which package executor adds.
 //
 // Rule: docs/reference/health/profiles.md, "Gate".
 type Evidence struct {
@@ -148,6 +149,10 @@ func Tail(lines []string) *Console {
 
 // with returns the evidence after one more result. It does not change e.
 func (e Evidence) with(r Result) Evidence {
+	if r.Control {
+		e.AnsweredBy, e.EndedEarly = cmp.Or(r.By, probe.Unknown), e.EndedEarly || judge.EndsGate(r)
+		return e
+	}
 	runs, word := e.ProbeSequence, outcome(r)
 	if last := len(runs) - 1; last >= 0 && runs[last].Result == word {
 		runs = slices.Clone(runs)
@@ -171,16 +176,6 @@ func (e Evidence) with(r Result) Evidence {
 		e.Failure = head(r.Output, probe.MaxBody)
 	}
 	return e
-}
-
-// stableClientError reports whether r is the last of GateRun equal client
-// errors in a row, or of a multiple of them. The statuses 408, 425 and 429 ask
-// to try again, and do not count.
-func (e Evidence) stableClientError(r Result) bool {
-	if r.Answer == nil || r.Answer.Status < 400 || r.Answer.Status > 499 || slices.Contains([]int{408, 425, 429}, r.Answer.Status) {
-		return false
-	}
-	return e.ProbeSequence[len(e.ProbeSequence)-1].Count%GateRun == 0
 }
 
 // outcome returns the Run.Result of a result.

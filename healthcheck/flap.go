@@ -7,13 +7,15 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"satld/healthcheck/internal/judge"
 )
 
 // Thresholds for warnings of flapping. A dip is a streak of failures that ended with
 // a pass.
 const (
 	// MaxDips is how many dips of a container are kept.
-	MaxDips      = 8
+	MaxDips      = judge.MaxDips
 	flapDips     = 3 // dips within flapWindow
 	flapFailures = 3 // replacements within flapWindow, if no budget ends them
 	flapWindow   = 10 * time.Minute
@@ -89,9 +91,4 @@ func countRecent(at []time.Time, now time.Time, window time.Duration) (n int) {
 		}
 	}
 	return n
-}
-
-// appendDip returns a new list of the last MaxDips dips.
-func appendDip(dips []time.Time, since time.Time) []time.Time {
-	return append(slices.Clone(dips[max(0, len(dips)-MaxDips+1):]), since)
 }

@@ -3,204 +3,82 @@
 package healthcheck
 
 import (
-	"cmp"
-	"fmt"
+	"regexp"
+	"slices"
 	"time"
 
-	"satld/healthcheck/probe"
-	"satld/internal/util/loop"
+	"satld/healthcheck/internal/finding"
+	"satld/healthcheck/internal/judge"
 )
 
-// Fold returns the health after one more result. started is when the container's
-// main process started. Every verdict is reached here, except that of a start whose
-// time runs out between two probes: see expire. NextProbe and Required are left to
-// the Monitor.
-//
-// Rules: docs/reference/health/healthchecks.md, "How results are judged".
+// This file translates between the released types and those of package judge, which has the rules.
+
+// Fold returns the health after one more result, by the rules of a single probe. started is when the container's
+// main process started. NextProbe and Required are left to the caller.
 func Fold(h Health, s Settings, started time.Time, r Result) Health {
-	if r.Control {
-		return h.controlled(r)
-	}
-	if h.FirstProbe.IsZero() {
-		h.FirstProbe = r.Start
-	}
-	h.Log = appendLog(h.Log, r)
+	p := h.probe(s, started)
 	h.Evidence = h.Evidence.with(r)
-	h.controlDue = false
-	h.startOver = s.StartByPeriod && r.End.Sub(started) >= s.StartPeriod
-	excusedUntil := h.Required.ExcusedUntil
-	h.Excused = !r.Passed() && r.Start.Before(excusedUntil)
-	h.measure(r)
-	h.noteBroken(s, r)
-	h.revokeWaiver(s)
-	dockerWaits := h.starting() && r.Start.Before(h.dockerGivesUp(s, started))
-	switch {
-	case h.final:
-		// It is replaced, whatever its probes say now.
-	case r.Passed(), r.Busy && !h.starting():
-		h.countPass(s)
-	case h.starting() && h.Excused:
-		h.FailingStreak, h.FailingSince, h.StartBound = 0, time.Time{}, time.Time{}
-	case h.starting() && s.guesses.Probe.Optional():
-		h.Waived, h.StartBound = h.waives(s, started, r), time.Time{}
-	case h.starting() && r.Start.Sub(loop.Later(started, excusedUntil)) < s.StartPeriod:
-		// Inside the grace period: logged, but not counted.
-	case dockerWaits && h.startLimited(s):
-		// The limit must not end the start before the next probe.
-		h.StartBound = loop.Later(h.startBound(s, started), r.End.Add(s.StartInterval).Add(DefaultInterval))
-	case dockerWaits && h.FailingStreak+1 >= s.Retries:
-		// The last retry is kept until Docker would use it.
-	case h.startLimited(s):
-		h.StartBound = h.startBound(s, started)
-		if h.Required.patient(loop.Later(h.FirstProbe, excusedUntil), r.End) {
-			break
-		}
-		h.controlDue = h.inGate(s) && h.Evidence.stableClientError(r) && r.Start.Sub(excusedUntil) >= (GateRun-1)*GateInterval
-		if s.guesses.StartLimit && h.isBroken(s, r) {
-			return h.failStart(fmt.Sprintf("%d probes in a row got an error that no slow start explains, %s", h.broken, lastProbe(r)), false)
-		}
-		if !h.StartBound.After(r.End) {
-			return expire(h, s)
-		}
-	default:
-		h.countFailure(s, r)
-	}
-	return h
+	return h.with(p.Judge(finding.Of(r), p.Required))
 }
 
-// countPass ends the streak. A container that was withdrawn after its start is healthy again after
-// ReturnAfter passes in a row.
-func (h *Health) countPass(s Settings) {
-	if h.EverHealthy && h.FailingStreak > 0 {
-		h.Dips = appendDip(h.Dips, h.FailingSince)
-	}
-	if h.Passes++; h.Withdrawn && !h.starting() && h.Passes < s.ReturnAfter {
-		h.Status = Unhealthy
-	} else {
-		h.Status, h.Withdrawn, h.Passes = Healthy, false, 0
-	}
-	h.EverHealthy, h.Waived, h.StartBound = true, false, time.Time{}
-	h.FailingStreak, h.counted = 0, 0
-	h.ReplaceReason, h.FailingSince = "", time.Time{}
-}
-
-// countFailure adds a failure to the streak and applies the thresholds. Toward a replacement, only the
-// failures since the last excuse count.
-func (h *Health) countFailure(s Settings, r Result) {
-	h.Passes = 0
-	if h.FailingStreak++; h.FailingStreak == 1 {
-		h.FailingSince = r.Start
-	}
-	if h.FailingStreak >= s.Retries {
-		h.Status, h.Withdrawn = Unhealthy, s.Action != None
-	}
-	if h.Excused || h.counted > 0 && h.countedSince.Before(h.Required.ExcusedUntil) {
-		h.counted, h.ReplaceReason = 0, ""
-	}
-	if h.Excused {
-		return
-	}
-	if h.counted++; h.counted == 1 {
-		h.countedSince = r.Start
-	}
-	failures := h.FailingStreak
-	if !h.Required.ExcusedUntil.IsZero() {
-		failures = h.counted
-	}
-	if r.Patience > 0 && r.End.Sub(h.countedSince) < r.Patience {
-		h.ReplaceReason = ""
-		return
-	}
-	if h.Required.patient(h.countedSince, r.End) || s.Action != Replace {
-		return
-	}
-	if limit := h.replaceAfter(s, r); failures >= limit && h.ReplaceReason == "" {
-		h.ReplaceReason = fmt.Sprintf("%v: %s probes failed, %s", Unhealthy, tally(failures, limit), lastProbe(r))
-	}
-}
-
-// expire returns the health of a container that has reached StartBound without a
-// pass. At least one probe must have failed.
-func expire(h Health, s Settings) Health {
-	last := h.Log[len(h.Log)-1]
-	if h.inGate(s) {
-		return h.failStart(fmt.Sprintf("health gate not passed within %v, %s", GateBound, lastProbe(last)), true)
-	}
-	return h.failStart(fmt.Sprintf("no probe passed within %v of the first one, %s", s.StartLimit, lastProbe(last)), false)
-}
-
-// failStart returns the health of a container whose start has failed. If final, no
-// later pass changes that.
-func (h Health) failStart(why string, final bool) Health {
-	h.Status, h.Withdrawn, h.ReplaceReason = Unhealthy, true, fmt.Sprintf("%v: %s", Unhealthy, why)
-	h.StartBound, h.controlDue, h.final = time.Time{}, false, final
-	return h
-}
-
-// controlled returns the health after a gate's control probe, which is sent after
-// GateRun equal client errors. If the task itself gave an answer that does not
-// pass, the gate ends early. Otherwise it goes on.
-func (h Health) controlled(r Result) Health {
-	h.controlDue = false
-	h.Evidence.AnsweredBy = cmp.Or(r.By, probe.Unknown)
-	if h.Evidence.AnsweredBy != probe.Application || r.Passed() {
-		return h
-	}
-	h.Evidence.EndedEarly = true
-	run := h.Evidence.ProbeSequence[len(h.Evidence.ProbeSequence)-1]
-	return h.failStart(fmt.Sprintf("health gate ended early: %d probes in a row were answered %s", run.Count, run.Result), true)
-}
-
-// starting reports whether the container has never passed, under this daemon or an
-// earlier one.
-func (h Health) starting() bool { return !h.EverHealthy && !h.proved }
-
-// inGate reports whether the container has yet to pass its gate.
-func (h Health) inGate(s Settings) bool { return s.Profile == Gate && h.starting() }
-
-// startLimited reports whether the start is judged by a time limit instead of by
-// the number of failures.
-func (h Health) startLimited(s Settings) bool {
-	return h.starting() && h.ReplaceReason == "" && s.Action != None && (s.Profile == Gate || s.StartLimit > 0)
-}
-
-// startBound returns when the time limit on the start ends. It begins again after an excuse.
-func (h Health) startBound(s Settings, started time.Time) time.Time {
-	if s.Profile == Gate {
-		return loop.Later(started, h.Required.ExcusedUntil).Add(GateBound)
-	}
-	return loop.Later(h.FirstProbe, h.Required.ExcusedUntil).Add(s.StartLimit)
-}
+// Expire returns the health of a container that has reached its start limit after a failed probe.
+func Expire(h Health, s Settings) Health { return h.with(h.probe(s, time.Time{}).Expired()) }
 
 // NextDelay returns the wait from the end of a probe to the next, or from the
 // start of the main process to the first.
-func NextDelay(h Health, s Settings) time.Duration {
-	wait, fixed := s.Interval, s.FixedRate
-	switch {
-	case h.inGate(s):
-		wait, fixed = GateInterval, true
-	case !h.EverHealthy && !h.startOver && !h.Waived:
-		wait = s.StartInterval
-		if len(h.Log) == 0 && s.First != 0 {
-			return s.First
-		}
-	}
-	if last := len(h.Log) - 1; fixed && last >= 0 {
-		return max(wait-h.Log[last].End.Sub(h.Log[last].Start), 0)
-	}
-	return max(wait, MinDuration)
+func NextDelay(h Health, s Settings) time.Duration { return h.probe(s, time.Time{}).Delay() }
+
+// AttemptTimeout returns the timeout of a probe that begins at now.
+func AttemptTimeout(h Health, s Settings, started, now time.Time) time.Duration {
+	return h.probe(s, started).TimeoutAt(now)
 }
 
-// attemptTimeout returns the timeout of a probe that begins now.
-func attemptTimeout(h Health, s Settings, started, now time.Time) time.Duration {
-	if !h.inGate(s) {
-		return h.Timeout(s)
+// Timeout returns how long the next probe may take outside a gate.
+func (h Health) Timeout(s Settings) time.Duration { return h.probe(s, time.Time{}).Timeout() }
+
+// starting reports whether the container has never passed, under this daemon or an earlier one.
+func (h Health) starting() bool { return h.probe(Settings{}, time.Time{}).InStart() }
+
+// with returns the health that shows a probe's state.
+func (h Health) with(p judge.Probe) Health {
+	return Health{
+		Status: Status(p.Status), Withdrawn: p.Withdrawn, Waived: p.Waived, ReplaceReason: p.ReplaceReason,
+		FailingStreak: p.Failing.Count, FailingSince: p.Failing.Since, EverHealthy: p.EverHealthy, Log: p.Log,
+		FirstProbe: p.Start.FirstProbe, StartBound: p.Start.Bound,
+		Passes: p.Run.Passes, Dips: p.Run.Dips, FastestPass: p.Run.FastestPass,
+		Required: Requirements(p.Required), Excused: p.Excused,
+		NextProbe: h.NextProbe, DueSince: h.DueSince, Evidence: h.Evidence, state: p,
 	}
-	return min(GateTimeout, max(h.startBound(s, started).Sub(now), GateMinTimeout))
 }
 
-// appendLog returns a new log of the last MaxLog results.
-func appendLog(log []Result, r Result) []Result {
-	kept := log[max(0, len(log)-MaxLog+1):]
-	return append(append(make([]Result, 0, len(kept)+1), kept...), r)
+// probe is the inverse of with. The exported fields count, because callers may have set them.
+func (h Health) probe(s Settings, started time.Time) *judge.Probe {
+	p := h.state
+	p.Rules, p.Started = s.rules(), started
+	p.Verdict = judge.Verdict{Status: judge.Status(h.Status), Withdrawn: h.Withdrawn, Waived: h.Waived, ReplaceReason: h.ReplaceReason}
+	p.Failing, p.EverHealthy, p.Log = judge.Streak{Count: h.FailingStreak, Since: h.FailingSince}, h.EverHealthy, h.Log
+	p.Start.FirstProbe, p.Start.Bound = h.FirstProbe, h.StartBound
+	p.Run.Passes, p.Run.Dips, p.Run.FastestPass = h.Passes, h.Dips, h.FastestPass
+	p.Required, p.Excused = judge.Requirements(h.Required), h.Excused
+	if runs := h.Evidence.ProbeSequence; len(runs) > 0 {
+		p.Start.Gate.Outcome, p.Start.Gate.Repeats = runs[len(runs)-1].Result, runs[len(runs)-1].Count
+	}
+	return &p
+}
+
+var plainClient = regexp.MustCompile(`\b(curl|wget|fetch|nc)\b|https?://`)
+
+// rules returns the settings that decide a verdict.
+func (s Settings) rules() judge.Rules {
+	return judge.Rules{
+		Spec: judge.Spec{
+			Interval: s.Interval, Timeout: s.Timeout, Retries: s.Retries, StartPeriod: s.StartPeriod, StartInterval: s.StartInterval,
+		},
+		Profile: judge.Profile{
+			First: s.First, FixedRate: s.FixedRate, StartByPeriod: s.StartByPeriod, StartLimit: s.StartLimit, Gate: s.Profile == Gate,
+			ReplaceAfter: s.ReplaceAfter, ReturnAfter: s.ReturnAfter, KeepsRunning: s.Action != Replace, KeepsTraffic: s.Action == None,
+			Readiness: s.Readiness, Connects: s.Kind.Connects(),
+		},
+		Preset: judge.Preset{Guesses: s.guesses, Docker: s.docker, PlainClient: slices.ContainsFunc(s.Argv, plainClient.MatchString)},
+	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"satld/healthcheck/internal/words"
 	"satld/healthcheck/probe"
 )
 
@@ -146,10 +147,10 @@ func TestGateTimeout(t *testing.T) {
 		0: 10 * sec, 170 * sec: 10 * sec, 171 * sec: 9 * sec, 178500 * time.Millisecond: 1500 * time.Millisecond,
 		179 * sec: sec, 179900 * time.Millisecond: sec, 200 * sec: sec,
 	} {
-		if got := attemptTimeout(Health{}, s, epoch, epoch.Add(at)); got != want {
+		if got := AttemptTimeout(Health{}, s, epoch, epoch.Add(at)); got != want {
 			t.Errorf("at %v: %v, want %v", at, got, want)
 		}
-		if got := attemptTimeout(Health{EverHealthy: true}, s, epoch, epoch.Add(at)); got != 7*sec {
+		if got := AttemptTimeout(Health{EverHealthy: true}, s, epoch, epoch.Add(at)); got != 7*sec {
 			t.Errorf("after the gate: %v", got)
 		}
 	}
@@ -320,12 +321,12 @@ func TestDetail(t *testing.T) {
 		{Evidence{ProbeSequence: run("refused"), Compute: &Compute{Unavailable: "gone"}}, "Nothing listens", ""},
 	} {
 		got := Detail(c.e)
-		if !strings.HasPrefix(got, c.opens) || !strings.Contains(got, c.holds) || strings.Contains(got, "hunter2") || got != plain(got) {
+		if !strings.HasPrefix(got, c.opens) || !strings.Contains(got, c.holds) || strings.Contains(got, "hunter2") || got != words.Plain(got) {
 			t.Errorf("%+v:\n%s", c.e, got)
 		}
 	}
 	for word := range causes {
-		if got := Detail(Evidence{ProbeSequence: run(word)}); got != plain(got) || len(got) < 40 {
+		if got := Detail(Evidence{ProbeSequence: run(word)}); got != words.Plain(got) || len(got) < 40 {
 			t.Errorf("%s: %s", word, got)
 		}
 	}

@@ -5,6 +5,7 @@ package healthcheck
 import (
 	"time"
 
+	"satld/healthcheck/internal/judge"
 	"satld/healthcheck/probe"
 )
 
@@ -29,9 +30,8 @@ func (s Status) String() string { return name(s, "starting", "healthy", "unhealt
 // Result is the outcome of one probe.
 type Result = probe.Result
 
-// Health is all that is known about the health of a watched container. Fold returns
-// the next one after each result, and `docker inspect` shows it. It is a value:
-// neither Fold nor a reader may change what its fields refer to.
+// Health is a view of one probe's state, as `docker inspect` shows it. It is a value:
+// no reader may change what its fields refer to.
 type Health struct {
 	Status        Status
 	FailingStreak int       // failures in a row that counted
@@ -55,17 +55,7 @@ type Health struct {
 	FastestPass time.Duration // how long the fastest probe took that has passed; 0 if that is not known
 	Waived      bool          // it has never passed, but gets traffic, because its probe is only a guess
 
-	slowestFailure time.Duration // how long that took
-	broken         int           // failures in a row that no start or recovery explains
-	brokenSince    time.Time     // when the first of them began
-
-	counted      int       // the failures of FailingStreak since the last excuse
-	countedSince time.Time // when the first of them began
-
-	proved     bool // passed under an earlier daemon: the rules for a start do not apply
-	final      bool // failed its gate: later passes do not count
-	startOver  bool // StartPeriod has passed, and StartInterval no longer applies
-	controlDue bool // the next probe is a control probe, which finds out who answers
+	state judge.Probe // has what the fields above do not show
 }
 
 // Late returns for how long a probe has been due without running, or 0 if that is less
@@ -89,4 +79,9 @@ type Transition struct {
 	Health  Health
 
 	Readiness bool // of a readiness probe
+}
+
+// Reprieves reports whether the change lifts a replacement that an earlier one, or an earlier daemon, has asked for.
+func (t Transition) Reprieves() bool {
+	return t.Health.ReplaceReason == "" && t.Health.probe(Settings{}, time.Time{}).Reprieves()
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/docker/docker/api/types/container"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/healthcheck/internal/judge"
 )
 
 // Values of LabelInherit.
@@ -137,5 +139,5 @@ func LongStart(t *api.Task, p Policy) string {
 
 // ReportedStart returns the longer start that a task's node has reported, or 0.
 func ReportedStart(t *api.Task) time.Duration {
-	return min(condition.Of(t).StartLimit, maxStartTimeout)
+	return min(condition.Of(t).StartLimit, judge.MaxStart)
 }

@@ -93,7 +93,7 @@ func TestInheritAsDocker(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if p, err := Resolve(spec); err != nil || [2]time.Duration{p.Settings.Interval, p.Settings.dockerStart(0)} != want {
+		if p, err := Resolve(spec); err != nil || [2]time.Duration{p.Settings.Interval, p.Settings.rules().DockerStart(0)} != want {
 			t.Errorf("image %v: %+v, %v; want the interval and time to start %v", image, p, err, want)
 		}
 	}

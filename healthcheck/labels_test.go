@@ -14,6 +14,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
+	"satld/healthcheck/internal/words"
 	"satld/healthcheck/probe"
 )
 
@@ -341,7 +342,7 @@ func FuzzResolve(f *testing.F) {
 			if ok || !errdefs.IsInvalidArgument(err) {
 				t.Fatalf("ok %v with %v", ok, err)
 			}
-			if text := err.Error(); text != plain(text) {
+			if text := err.Error(); text != words.Plain(text) {
 				t.Fatalf("error is not ASCII: %q", text)
 			}
 			return

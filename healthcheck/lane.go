@@ -9,41 +9,41 @@ import "slices"
 // is expensive.
 type lane struct {
 	slots    int
-	busy     int                   // slots in use
-	starting map[string]int        // slots in use, by service
-	waiting  map[string][]*watched // containers that are due, by service, the longest waiting first
-	turns    []string              // the services in waiting, the next one first
+	busy     int                 // slots in use
+	starting map[string]int      // slots in use, by service
+	waiting  map[string][]*track // attempts that are due, by service, the longest waiting first
+	turns    []string            // the services in waiting, the next one first
 }
 
 func newLane(slots int) *lane {
-	return &lane{slots: slots, starting: make(map[string]int), waiting: make(map[string][]*watched)}
+	return &lane{slots: slots, starting: make(map[string]int), waiting: make(map[string][]*track)}
 }
 
-// add lets a container wait for a slot.
-func (l *lane) add(c *watched) {
-	if len(l.waiting[c.Service]) == 0 {
-		l.turns = append(l.turns, c.Service)
+// add lets an attempt wait for a slot.
+func (l *lane) add(t *track) {
+	if len(l.waiting[t.of.Service]) == 0 {
+		l.turns = append(l.turns, t.of.Service)
 	}
-	l.waiting[c.Service] = append(l.waiting[c.Service], c)
+	l.waiting[t.of.Service] = append(l.waiting[t.of.Service], t)
 }
 
-// remove ends a container's wait, if it waits.
-func (l *lane) remove(c *watched) {
-	waiting := l.waiting[c.Service]
-	switch i := slices.Index(waiting, c); {
+// remove ends an attempt's wait, if it waits.
+func (l *lane) remove(t *track) {
+	waiting := l.waiting[t.of.Service]
+	switch i := slices.Index(waiting, t); {
 	case i < 0:
 	case len(waiting) > 1:
-		l.waiting[c.Service] = slices.Delete(waiting, i, i+1)
+		l.waiting[t.of.Service] = slices.Delete(waiting, i, i+1)
 	default:
-		delete(l.waiting, c.Service)
-		l.turns = slices.DeleteFunc(l.turns, func(service string) bool { return service == c.Service })
+		delete(l.waiting, t.of.Service)
+		l.turns = slices.DeleteFunc(l.turns, func(service string) bool { return service == t.of.Service })
 	}
 }
 
-// take gives a slot to the container whose turn it is, or returns nil. A service gets
+// take gives a slot to the attempt whose turn it is, or returns nil. A service gets
 // another slot only while it has fewer than are free, so that one whose probes are slow
 // to start leaves some to the others.
-func (l *lane) take() *watched {
+func (l *lane) take() *track {
 	if l.busy == l.slots {
 		return nil
 	}
@@ -56,7 +56,7 @@ func (l *lane) take() *watched {
 	copy(l.turns[1:], l.turns[:i])
 	l.turns = l.turns[1:]
 	waiting := l.waiting[service]
-	c := waiting[0]
+	t := waiting[0]
 	if len(waiting) > 1 {
 		l.waiting[service], l.turns = waiting[1:], append(l.turns, service)
 	} else {
@@ -64,13 +64,13 @@ func (l *lane) take() *watched {
 	}
 	l.busy++
 	l.starting[service]++
-	return c
+	return t
 }
 
-// release frees the slot that take gave to a container.
-func (l *lane) release(c *watched) {
+// release frees the slot that take gave to an attempt.
+func (l *lane) release(t *track) {
 	l.busy--
-	if l.starting[c.Service]--; l.starting[c.Service] == 0 {
-		delete(l.starting, c.Service)
+	if l.starting[t.of.Service]--; l.starting[t.of.Service] == 0 {
+		delete(l.starting, t.of.Service)
 	}
 }

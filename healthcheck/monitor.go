@@ -11,6 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"satld/healthcheck/internal/judge"
+	"satld/internal/model/taskhealth"
 	"satld/internal/util/loop"
 )
 
@@ -27,7 +29,7 @@ type Options struct {
 }
 
 // Monitor runs every probe of the node. Run is its only loop: it owns the
-// timer, starts the attempts and folds their results. Each attempt has a
+// timer, starts the attempts and has their results judged. Each attempt has a
 // goroutine of its own. Readers never wait for the loop.
 //
 // The methods are safe for concurrent use, also before Run is called. A Changed
@@ -49,11 +51,12 @@ type Monitor struct {
 	err     error         // what Run returned; set before stopped is closed
 
 	// Only the loop uses these.
-	scheduled     queue[*watched] // containers whose probe is not due yet
+	scheduled     queue[*track]   // the timers that the judge has asked for
 	deadlines     queue[*attempt] // attempts that are not done, at their deadline or before it
 	workers       workers
 	execs, lights *lane
-	attempts      map[string]*attempt // in flight, by container ID; at most one for each
+	attempts      map[attemptKey]*attempt // in flight
+	tasks         map[taskhealth.Node]*task
 }
 
 // laneFor returns the lane for a kind of probe.
@@ -62,12 +65,6 @@ func (m *Monitor) laneFor(k Kind) *lane {
 		return m.execs
 	}
 	return m.lights
-}
-
-// ended is an attempt with its result, on its way back to the loop.
-type ended struct {
-	attempt *attempt
-	result  Result
 }
 
 // NewMonitor returns a monitor that watches nothing yet.
@@ -81,7 +78,8 @@ func NewMonitor(o Options) *Monitor {
 		nudge:    make(chan struct{}, 1),
 		results:  make(chan ended, DefaultLightSlots), // the loop takes many in one turn on a processor
 		stopped:  make(chan struct{}),
-		attempts: make(map[string]*attempt),
+		attempts: make(map[attemptKey]*attempt),
+		tasks:    make(map[taskhealth.Node]*task),
 	}
 	m.workers = workers{resting: make(chan func()), stopped: m.stopped}
 	m.metrics = newMetrics(o.Registerer, m.countLate)
@@ -92,21 +90,19 @@ func NewMonitor(o Options) *Monitor {
 // Starting. If the container is watched already, its results are dropped, and a
 // probe in flight is abandoned.
 func (m *Monitor) Watch(w Watch) {
+	if w.Node != nil && w.Role == taskhealth.Live {
+		reportFirstStanding(w)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now := time.Now()
-	w.Started = monotonicStart(w.Started, now)
-	c, old := newWatched(w, firstDue(w, now, m.adopted)), m.registry[w.ID]
-	c.lane = m.laneFor(w.Settings.Kind)
+	c, old := newWatched(w, time.Now(), m.adopted), m.registry[w.ID]
 	if w.Adopted {
 		m.adopted++
 	}
 	m.registry[w.ID] = c
-	m.enqueue(func(time.Time) {
-		if old != nil {
-			m.suspend(old)
-		}
-		m.scheduled.put(c, c.health.NextProbe)
+	m.enqueue(func(now time.Time) {
+		m.end(old, now)
+		m.begin(c, now)
 	})
 }
 
@@ -114,14 +110,12 @@ func (m *Monitor) Watch(w Watch) {
 // when nothing that the probe started still runs, or with ctx's error. Changed
 // is not called after that. Removing an unknown container is no error.
 func (m *Monitor) Remove(ctx context.Context, id string) error {
-	inFlight := make(chan (<-chan struct{}), 1)
+	inFlight := make(chan []<-chan struct{}, 1)
 	m.mu.Lock()
 	c := m.registry[id]
 	delete(m.registry, id)
-	m.enqueue(func(time.Time) {
-		if c != nil {
-			m.suspend(c)
-		}
+	m.enqueue(func(now time.Time) {
+		m.end(c, now)
 		inFlight <- m.inFlight(id) // perhaps of an earlier Watch
 	})
 	running := m.running
@@ -137,10 +131,9 @@ func (m *Monitor) Remove(ctx context.Context, id string) error {
 // KillLimit. Call it before the container is frozen: a frozen process does not
 // die.
 func (m *Monitor) Pause(id string) {
-	inFlight := make(chan (<-chan struct{}), 1)
-	task, ok := m.update(id, func(c *watched, _ time.Time) {
-		c.paused = true
-		m.suspend(c)
+	inFlight := make(chan []<-chan struct{}, 1)
+	task, ok := m.update(id, func(c *watched, now time.Time) {
+		m.step(c, judge.Pause{Role: c.Role}, now)
 		inFlight <- m.inFlight(id)
 	})
 	if !ok {
@@ -155,13 +148,12 @@ func (m *Monitor) Pause(id string) {
 
 // Resume resumes probing after Pause. The next probe is due after the usual delay.
 func (m *Monitor) Resume(id string) {
-	m.update(id, func(c *watched, now time.Time) {
-		if c.paused {
-			c.paused = false
-			m.schedule(c, now)
-			c.publish()
-		}
-	})
+	m.update(id, func(c *watched, now time.Time) { m.step(c, judge.Resume{Role: c.Role}, now) })
+}
+
+// Reconsider has a task judged again, because the facts of its Watch.Node have changed.
+func (m *Monitor) Reconsider(id string) {
+	m.update(id, func(c *watched, now time.Time) { m.step(c, judge.Reconsider{}, now) })
 }
 
 // Get returns a container's current health. ok is false if it is not watched.
@@ -181,7 +173,9 @@ func (m *Monitor) All() map[string]Health {
 	defer m.mu.RUnlock()
 	all := make(map[string]Health, len(m.registry))
 	for id, c := range m.registry {
-		all[id] = c.read()
+		if c.Role != taskhealth.Checks {
+			all[id] = c.read()
+		}
 	}
 	return all
 }
@@ -220,19 +214,21 @@ func (m *Monitor) enqueue(command func(now time.Time)) {
 	loop.Nudge(m.nudge)
 }
 
-// await waits until the loop has sent the attempt in flight, and then until
-// that attempt has ended.
-func (m *Monitor) await(ctx context.Context, inFlight <-chan (<-chan struct{})) error {
-	var end <-chan struct{}
+// await waits until the loop has sent the attempts in flight, and then until
+// they have ended.
+func (m *Monitor) await(ctx context.Context, inFlight <-chan []<-chan struct{}) error {
+	var ends []<-chan struct{}
 	select {
-	case end = <-inFlight:
+	case ends = <-inFlight:
 	case <-m.stopped:
 		return m.err
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if end != nil && !loop.Wait(ctx, end, -1) {
-		return ctx.Err()
+	for _, end := range ends {
+		if !loop.Wait(ctx, end, -1) {
+			return ctx.Err()
+		}
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"satld/healthcheck/internal/judge"
 	"satld/healthcheck/probe"
 )
 
@@ -32,16 +33,16 @@ const (
 // Timings of the profile gate. See docs/reference/health/profiles.md, "Gate".
 const (
 	// GateInterval is the time from the beginning of a probe to the next.
-	GateInterval = 3 * time.Second
+	GateInterval = judge.GateInterval
 	// GateBound is the time from the main process's start to the latest first pass.
-	GateBound = 180 * time.Second
+	GateBound = judge.GateBound
 	// GateTimeout is how long a probe waits for a response. Near the bound it
 	// waits only for the time left, but never less than GateMinTimeout.
-	GateTimeout    = 10 * time.Second
-	GateMinTimeout = time.Second
+	GateTimeout    = judge.GateTimeout
+	GateMinTimeout = judge.GateMinTimeout
 	// GateRun is how many equal client errors in a row end a gate early, if they
 	// come from the task itself.
-	GateRun = 20
+	GateRun = judge.GateRun
 )
 
 // defaultPass is what passes an HTTP probe in every profile but gate.

@@ -12,6 +12,9 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+
+	"satld/healthcheck/internal/durations"
+	"satld/healthcheck/internal/judge"
 )
 
 // Container labels of the readiness probe. Most are those of LabelPrefix with another prefix; these stand
@@ -138,7 +141,7 @@ func resolveReadiness(spec Spec) (Policy, error) {
 	if s.StartLimit > 0 && spec.Container {
 		return Policy{}, fieldError(readyField(labelStartLimit), "is only for services: it limits the wait of a rollout")
 	}
-	p.StartTimeout = min(sum(p.FirstProbe, cmp.Or(s.StartLimit, times(s.Retries, cycle(*s)))), maxStartTimeout)
+	p.StartTimeout = min(durations.Sum(p.FirstProbe, cmp.Or(s.StartLimit, durations.Times(s.Retries, cycle(*s)))), judge.MaxStart)
 	s.Readiness, s.StartLimit = true, 0
 	return p, err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"satld/healthcheck/internal/durations"
 	"satld/healthcheck/probe"
 	"satld/internal/model/guess"
 )
@@ -87,8 +88,8 @@ func TestMinutesAreForRecovery(t *testing.T) {
 			{Times: true, Tightened: true}: {limit, minutes}, // the user has set the same values
 		} {
 			s := withData(t, c.command, guesses)
-			atStart, _ := playOut(s, failsBetween(0, forever, c.failure), time.Hour)
-			later, _ := playOut(s, failsBetween(time.Minute, forever, c.failure), time.Hour)
+			atStart, _ := playOut(s, failsBetween(0, durations.Forever, c.failure), time.Hour)
+			later, _ := playOut(s, failsBetween(time.Minute, durations.Forever, c.failure), time.Hour)
 			if got := [2]time.Duration{atStart.replaced, later.replaced}; got != want {
 				t.Errorf("%q, %q, %+v: replaced after %v, want %v", c.command, c.failure.Outcome+c.failure.Output, guesses, got, want)
 			}

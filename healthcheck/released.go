@@ -4,7 +4,6 @@ package healthcheck
 
 import (
 	"context"
-	"time"
 
 	"satld/healthcheck/probe"
 )
@@ -146,14 +145,6 @@ func NewExecProbe(r probe.Runner, containerID string, argv []string) *probe.Exec
 func NewHTTPProbe(s Settings, t probe.Target) *probe.HTTP {
 	return &probe.HTTP{Target: t, Port: s.Port, Path: s.Path, Header: s.Header, Pass: s.Pass}
 }
-
-// AttemptTimeout returns the timeout of a probe that begins at now.
-func AttemptTimeout(h Health, s Settings, started, now time.Time) time.Duration {
-	return attemptTimeout(h, s, started, now)
-}
-
-// Expire returns the health of a container that has reached its start limit after a failed probe.
-func Expire(h Health, s Settings) Health { return expire(h, s) }
 
 // The texts of package condition.
 const (

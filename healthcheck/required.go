@@ -2,7 +2,11 @@
 
 package healthcheck
 
-import "time"
+import (
+	"time"
+
+	"satld/healthcheck/internal/durations"
+)
 
 // LabelRequires names the services, separated by commas, whose outage excuses the failures of a
 // task. It can be a label of the service and of its containers.
@@ -33,9 +37,9 @@ type Requirements struct {
 // Policy.Detection of the required services. If another task of its own service serves, it is enough to
 // wait until that would have been withdrawn too; lag is how long the news of that takes.
 func Patience(s Settings, detection time.Duration, siblingServes bool, lag time.Duration) time.Duration {
-	wait := min(sum(detection, nodeLoss), MaxPatience)
+	wait := min(durations.Sum(detection, nodeLoss), MaxPatience)
 	if siblingServes {
-		return min(wait, sum(times(s.Retries, cycle(s)), lag))
+		return min(wait, durations.Sum(durations.Times(s.Retries, cycle(s)), lag))
 	}
 	return wait
 }
@@ -49,9 +53,4 @@ func (p Policy) Detection() (d time.Duration) {
 		}
 	}
 	return d
-}
-
-// patient reports whether it is too early to replace a task that has been failing since the given time.
-func (q Requirements) patient(since, now time.Time) bool {
-	return q.Patience > 0 && now.Sub(since) < q.Patience
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"satld/healthcheck/internal/judge"
+	"satld/healthcheck/internal/words"
 	"satld/healthcheck/probe"
 	"satld/internal/model/guess"
 )
@@ -47,7 +49,7 @@ type Settings struct {
 	StartByPeriod bool // StartInterval applies only during StartPeriod
 
 	guesses guess.Set
-	docker  dockerTimes
+	docker  judge.DockerTimes
 }
 
 // AtOnce is the Settings.First of a container that is probed without a wait.
@@ -85,7 +87,7 @@ type FieldError struct {
 }
 
 func (e *FieldError) Error() string {
-	return plain(fmt.Sprintf("invalid healthcheck: %s %s", e.Field, e.Problem))
+	return words.Plain(fmt.Sprintf("invalid healthcheck: %s %s", e.Field, e.Problem))
 }
 
 // InvalidParameter implements errdefs.ErrInvalidParameter.

@@ -4,7 +4,8 @@ package healthcheck
 
 import (
 	"fmt"
-	"strings"
+
+	"satld/healthcheck/internal/words"
 )
 
 // String returns the health as the STATUS column of `docker ps` shows it:
@@ -33,7 +34,7 @@ func (h Health) Progress(retries int) string {
 	case h.FailingStreak == 0:
 		return "starting (health: failures not counted, inside the start period)"
 	}
-	return fmt.Sprintf("starting (health: %s probes failed)", tally(h.FailingStreak, retries))
+	return fmt.Sprintf("starting (health: %s probes failed)", words.Tally(h.FailingStreak, retries))
 }
 
 // Reason explains on one line of ASCII why the container is unhealthy, for
@@ -46,45 +47,12 @@ func (t Transition) Reason() string {
 	if t.Health.ReplaceReason != "" {
 		return t.Health.ReplaceReason
 	}
-	if t.Streak == 0 && t.Health.starting() { // see revokeWaiver
-		return fmt.Sprintf("%v: no probe has passed, %s", t.To, lastProbe(t.Last))
+	if t.Streak == 0 && t.Health.starting() { // its waiver was revoked
+		return fmt.Sprintf("%v: no probe has passed, %s", t.To, words.LastProbe(t.Last))
 	}
 	probes := "probes"
 	if t.Readiness {
 		probes = "readiness probes"
 	}
-	return fmt.Sprintf("%v: %s %s failed, %s", t.To, tally(t.Streak, t.Retries), probes, lastProbe(t.Last))
-}
-
-// tally returns "2/3" for two failures of three that are allowed. A task that was kept beyond its limit has "4/4".
-func tally(failures, limit int) string { return fmt.Sprintf("%d/%d", failures, max(failures, limit)) }
-
-// lastProbe describes the last probe of a failed task: "last exit code 1:
-// connection refused", "last HTTP 503 Service Unavailable".
-func lastProbe(r Result) string {
-	text := fmt.Sprintf("last exit code %d: ", r.ExitCode)
-	if r.Outcome != "" {
-		text = "last "
-	}
-	return strings.TrimSuffix(text+excerpt(r.Output), ": ")
-}
-
-// excerpt returns the beginning of a probe's output as one line of ASCII.
-func excerpt(output string) string {
-	line := plain(strings.TrimSpace(output))
-	return strings.TrimSpace(line[:min(len(line), ReasonOutput)])
-}
-
-// plain returns text as one line of ASCII. Control characters become spaces,
-// and what is not ASCII a question mark.
-func plain(text string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case r < ' ' || r == 0x7f:
-			return ' '
-		case r > 0x7f:
-			return '?'
-		}
-		return r
-	}, text)
+	return fmt.Sprintf("%v: %s %s failed, %s", t.To, words.Tally(t.Streak, t.Retries), probes, words.LastProbe(t.Last))
 }

@@ -18,7 +18,7 @@ type Trial struct {
 // Try makes one attempt of a probe. starting reports whether the task has yet to pass, which selects the
 // rules of the gate in that profile.
 func Try(ctx context.Context, s Settings, starting bool, newProbe func(Settings) probe.Probe) Trial {
-	s.Timeout = s.longestTimeout()
+	s.Timeout = s.rules().LongestTimeout()
 	if s.Profile == Gate && starting {
 		s.Pass, s.Timeout = probe.GatePass, GateTimeout
 	}

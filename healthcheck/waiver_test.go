@@ -6,12 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"satld/healthcheck/internal/durations"
 	"satld/internal/model/facts"
 )
 
 func TestImageProbeIsWaived(t *testing.T) {
 	refused := printed(7, "curl: (7) Failed to connect")
-	worker := failsBetween(0, forever, refused)
+	worker := failsBetween(0, durations.Forever, refused)
 	for name, c := range map[string]struct {
 		fit  facts.Fit
 		task behaviour
@@ -19,13 +20,13 @@ func TestImageProbeIsWaived(t *testing.T) {
 	}{
 		"the first worker":     {facts.ProbeUntried, worker, fate{waived: 90 * sec}},
 		"a later worker":       {facts.ProbeWaived, worker, fate{waived: 5 * sec}},
-		"a missing program":    {facts.ProbeUntried, failsBetween(0, forever, printed(127, "")), fate{waived: 10 * sec}},
+		"a missing program":    {facts.ProbeUntried, failsBetween(0, durations.Forever, printed(127, "")), fate{waived: 10 * sec}},
 		"a slow site":          {facts.ProbeUntried, failsBetween(0, 90*sec, refused), fate{healthy: 90 * sec}},
 		"a slower site":        {facts.ProbeUntried, failsBetween(0, 200*sec, refused), fate{waived: 90 * sec, healthy: 200 * sec}},
 		"a site that warms up": {facts.ProbeUntried, failsBetween(0, 200*sec, printed(22, curl503)), fate{healthy: 200 * sec}},
-		"endless 503":          {facts.ProbeUntried, failsBetween(0, forever, printed(22, curl503)), fate{waived: 905 * sec}},
-		"a site that dies":     {facts.ProbeUntried, failsBetween(60*sec, forever, refused), fate{healthy: 5 * sec, withdrawn: 65 * sec, replaced: 65 * sec}},
-		"a bad release":        {facts.ProbeProved, failsBetween(0, forever, printed(22, curl500)), fate{withdrawn: 90 * sec, replaced: 90 * sec}},
+		"endless 503":          {facts.ProbeUntried, failsBetween(0, durations.Forever, printed(22, curl503)), fate{waived: 905 * sec}},
+		"a site that dies":     {facts.ProbeUntried, failsBetween(60*sec, durations.Forever, refused), fate{healthy: 5 * sec, withdrawn: 65 * sec, replaced: 65 * sec}},
+		"a bad release":        {facts.ProbeProved, failsBetween(0, durations.Forever, printed(22, curl500)), fate{withdrawn: 90 * sec, replaced: 90 * sec}},
 	} {
 		guesses := dataGuesses
 		guesses.Probe = c.fit

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Package load finds out from the sockets of an overloaded task whether more tasks would relieve it.
 package load
 
 import (
@@ -9,6 +10,9 @@ import (
 
 	"satld/internal/host/sockets"
 )
+
+// inUse is how long a connection may carry nothing and still count as used.
+const inUse = 10 * time.Second
 
 // Reading is a sample of a task's sockets.
 type Reading struct {
@@ -32,6 +36,6 @@ func Pinned(before, after Reading) bool {
 		had[ends{c.Local, c.Remote}] = true
 	}
 	return slices.ContainsFunc(after.Conns, func(c sockets.Conn) bool {
-		return had[ends{c.Local, c.Remote}] && after.IsClient(c) && c.Idle < Memory
+		return had[ends{c.Local, c.Remote}] && after.IsClient(c) && c.Idle < inUse
 	})
 }

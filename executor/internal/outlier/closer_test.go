@@ -22,3 +22,12 @@ func TestUnused(t *testing.T) {
 		}
 	}
 }
+
+func TestBusyTaskKeepsItsQueue(t *testing.T) {
+	c := Closer{Since: start, Limit: time.Second, Busy: true}
+	for i := range 10 {
+		if due, last := c.Due([]sockets.Conn{{Unread: 100, Unanswered: true}}, start.Add(time.Duration(i)*time.Second)); len(due) > 0 || last {
+			t.Fatalf("closed after %d s", i)
+		}
+	}
+}

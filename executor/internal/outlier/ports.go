@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Package outlier reads the sockets of a broken task that keeps running: whether it has closed a port (Ports), and when
+// its open connections are closed (Closer). It does no I/O, and reads no clock.
 package outlier
 
 import (

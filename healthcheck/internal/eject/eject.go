@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package outlier decides how traffic leaves a broken task that keeps running: when it is failing before its verdict
-// (State, Ports), and when its open connections are closed (Closer). It does no I/O, and reads no clock.
-package outlier
+// Package eject decides from frequent checks when a task is failing before its verdict. It does no I/O, and reads no clock.
+package eject
 
 import (
 	"time"
 
-	"satld/healthcheck"
+	"satld/healthcheck/probe"
+	"satld/internal/model/taskhealth"
 )
 
 const (
@@ -30,7 +30,7 @@ const (
 
 // Timeout returns that of a check with a probe whose last results are log. A probe that is usually slow
 // gets more time, but never more than its own.
-func Timeout(own time.Duration, log []healthcheck.Result) time.Duration {
+func Timeout(own time.Duration, log []probe.Result) time.Duration {
 	limit := patience
 	for _, r := range log {
 		if r.Passed() {
@@ -52,9 +52,7 @@ type Check struct {
 
 // State is what the checks of a task have shown.
 type State struct {
-	Failing   string // why it should be ejected, or ""
-	InPenalty bool   // it passes again, and stays Failing only for its earlier ejections
-	Lasting   bool   // the failure is more than a hiccup
+	taskhealth.Ejection
 
 	began   time.Time // when the first of the checks began that have failed in a row
 	doubted bool      // the last check was the first to fail

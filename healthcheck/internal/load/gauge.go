@@ -1,10 +1,15 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Package load tells a busy task from a broken one: a Gauge says whether passes support that load explains the
+// failures of a probe. It does no I/O, and reads no clock.
+//
+// Rules: docs/reference/health/overload.md.
 package load
 
 import (
 	"time"
 
+	"satld/healthcheck/internal/finding"
 	"satld/healthcheck/probe"
 	"satld/internal/model/condition"
 )
@@ -24,38 +29,38 @@ type Gauge struct {
 	Timeout   time.Duration // a pass that takes longer is late
 
 	load     condition.Load
-	since    time.Time     // of a busy task, its last sign of load; of a failing one, its first unexplained failure
-	last     Symptom       // of the last result that was judged
-	wasLate  bool          // that was the result of a late probe
-	wasBusy  bool          // since the task was last calm
-	timeouts int           // in a row, for which a late probe still waits
-	fastest  time.Duration // of all passes so far
-	passed   time.Time     // when the last one ended
-	full     time.Time     // when a probe last found no room in the queue
+	since    time.Time       // of a busy task, its last sign of load; of a failing one, its first unexplained failure
+	last     finding.Symptom // of the last result that was judged
+	wasLate  bool            // that was the result of a late probe
+	wasBusy  bool            // since the task was last calm
+	timeouts int             // in a row, for which a late probe still waits
+	fastest  time.Duration   // of all passes so far
+	passed   time.Time       // when the last one ended
+	full     time.Time       // when a probe last found no room in the queue
 }
 
 // Add takes a result that no late probe follows.
-func (g *Gauge) Add(r probe.Result) {
-	s := SymptomOf(r)
-	if s == TurnedAway && g.Readiness {
-		s = Broken
+func (g *Gauge) Add(r finding.Finding) {
+	s := r.Symptom
+	if s == finding.TurnedAway && g.Readiness {
+		s = finding.Broken
 	}
 	switch {
-	case s == Passed:
+	case s == finding.Passed:
 		g.addPass(r)
-	case s != Broken && g.Busy() && r.End.Sub(g.passed) < g.passLasts():
+	case s != finding.Broken && g.Busy() && r.End.Sub(g.passed) < g.passLasts():
 		g.since = r.End
 	default:
 		g.addFailure(s, r)
 	}
 	g.last, g.wasLate = s, false
-	if s != TimedOut {
+	if s != finding.TimedOut {
 		g.timeouts = 0
 	}
 }
 
 // AddTimeout takes a timeout while a late probe waits. What is known of the task holds until that probe ends.
-func (g *Gauge) AddTimeout(r probe.Result) {
+func (g *Gauge) AddTimeout(r finding.Finding) {
 	g.timeouts++
 	if r.Phase == probe.PhaseConnect {
 		g.full = r.End
@@ -71,15 +76,15 @@ func (g *Gauge) AddTimeout(r probe.Result) {
 
 // AddLate takes the result of a late probe. A late error leaves a task that was busy in doubt: it may
 // have recovered since, and only the next late probe can show that.
-func (g *Gauge) AddLate(r probe.Result) {
-	waited := r.End.Sub(r.Start) >= g.Timeout // or else it says nothing about later timeouts
-	if g.wasBusy && SymptomOf(r) == Broken && waited {
-		g.addFailure(GaveUp, r)
-		g.last = GaveUp
+func (g *Gauge) AddLate(r finding.Finding) {
+	waited := r.Took() >= g.Timeout // or else it says nothing about later timeouts
+	if g.wasBusy && r.Symptom == finding.Broken && waited {
+		g.addFailure(finding.GaveUp, r)
+		g.last = finding.GaveUp
 	} else {
 		g.Add(r)
 	}
-	g.wasLate, g.timeouts = waited || SymptomOf(r).Silent(), 0
+	g.wasLate, g.timeouts = waited || r.Symptom.Silent(), 0
 }
 
 // passLasts returns how long the last pass is evidence of success. A probe gets into a full queue only by chance.
@@ -90,8 +95,8 @@ func (g *Gauge) passLasts() time.Duration {
 	return condition.Patience
 }
 
-func (g *Gauge) addPass(r probe.Result) {
-	took := r.End.Sub(r.Start)
+func (g *Gauge) addPass(r finding.Finding) {
+	took := r.Took()
 	if g.passed.IsZero() || took < g.fastest {
 		g.fastest = took
 	}
@@ -101,7 +106,7 @@ func (g *Gauge) addPass(r probe.Result) {
 	// The queue of an ejected task empties, and a new probe may then get in before the late one. One timeout is only a hiccup.
 	overtookLate := g.load == condition.Stalled && g.timeouts > 1
 	switch {
-	case queued, overtookLate, g.last.cannotWait():
+	case queued, overtookLate, g.last.CannotWait():
 		g.load, g.since, g.wasBusy = condition.Busy, r.End, true
 	case g.load != condition.Busy, r.End.Sub(g.since) >= Memory:
 		g.load, g.wasBusy = condition.Calm, false
@@ -109,16 +114,16 @@ func (g *Gauge) addPass(r probe.Result) {
 }
 
 // addFailure records a failure that no pass explains.
-func (g *Gauge) addFailure(s Symptom, r probe.Result) {
+func (g *Gauge) addFailure(s finding.Symptom, r finding.Finding) {
 	if g.Busy() {
 		g.since = r.End
-	} else if g.last == Passed {
+	} else if g.last == finding.Passed {
 		g.since = r.Start
 	}
 	switch s {
-	case Broken:
+	case finding.Broken:
 		g.load, g.wasBusy = condition.Calm, false
-	case TurnedAway:
+	case finding.TurnedAway:
 		g.load = condition.Shedding
 	default:
 		g.load = condition.Stalled
@@ -129,25 +134,25 @@ func (g *Gauge) addFailure(s Symptom, r probe.Result) {
 func (g *Gauge) Busy() bool { return g.load == condition.Busy }
 
 // lateFailed reports whether the last late probe has failed or timed out, and no answer has followed.
-func (g *Gauge) lateFailed() bool { return g.wasLate && g.last != Passed && !g.Busy() }
+func (g *Gauge) lateFailed() bool { return g.wasLate && g.last != finding.Passed && !g.Busy() }
 
 // RulesOutQueue reports whether a client would wait in vain: the task turns probes away, or has failed the late one.
-func (g *Gauge) RulesOutQueue() bool { return g.last == TurnedAway || g.lateFailed() }
+func (g *Gauge) RulesOutQueue() bool { return g.last == finding.TurnedAway || g.lateFailed() }
 
 // Hopeless reports whether the task is broken, or has given no evidence of success for a time.
 func (g *Gauge) Hopeless(now time.Time, patience time.Duration) bool {
 	doubted := g.load == condition.Stalled || g.load == condition.Shedding
-	return g.last == Broken || doubted && now.Sub(g.since) >= patience
+	return g.last == finding.Broken || doubted && now.Sub(g.since) >= patience
 }
 
 // Overload returns what the last result, r, means for the task's status.
-func (g *Gauge) Overload(r probe.Result) condition.Overload {
-	switch s := SymptomOf(r); {
+func (g *Gauge) Overload(r finding.Finding) condition.Overload {
+	switch s := r.Symptom; {
 	case !g.Busy():
 		return condition.NoOverload
-	case s == NotRun:
+	case s == finding.NotRun:
 		return condition.ProbeCannotRun
-	case s == GaveUp, r.End.Sub(r.Start) >= g.Timeout:
+	case s == finding.GaveUp, r.Took() >= g.Timeout:
 		return condition.ProbeTimesOut
 	}
 	return condition.NoOverload
@@ -156,7 +161,7 @@ func (g *Gauge) Overload(r probe.Result) condition.Overload {
 // Of returns the load of a task. It is calm while a probe fails for another reason, so that nothing excuses that.
 func Of(gauges ...*Gauge) (l condition.Load) {
 	for _, g := range gauges {
-		if g.last == Broken {
+		if g.last == finding.Broken {
 			return condition.Calm
 		}
 		l = max(l, g.load)

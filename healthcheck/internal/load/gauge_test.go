@@ -7,9 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"satld/healthcheck/internal/finding"
 	"satld/healthcheck/probe"
 	"satld/internal/model/condition"
 )
+
+var start = time.Unix(1000, 0)
 
 // play gives a gauge one result every 8 s, and returns when the last has ended.
 func play(g *Gauge, results string) (now time.Time) {
@@ -24,17 +27,17 @@ func play(g *Gauge, results string) (now time.Time) {
 		switch {
 		case late:
 			r.Start = now.Add(-8 * time.Second)
-			g.AddLate(r)
+			g.AddLate(finding.Of(r))
 		case outcome == "timed_out":
-			g.AddTimeout(r)
+			g.AddTimeout(finding.Of(r))
 		case outcome == "full":
 			r.Outcome, r.Phase = "timed_out", probe.PhaseConnect
-			g.AddTimeout(r)
+			g.AddTimeout(finding.Of(r))
 		case outcome == "slow":
 			r.Start = now.Add(-2 * time.Second)
-			g.Add(r)
+			g.Add(finding.Of(r))
 		default:
-			g.Add(r)
+			g.Add(finding.Of(r))
 		}
 	}
 	return now
@@ -102,11 +105,11 @@ func TestLoadExcusesNoAnswerOfReadiness(t *testing.T) {
 func TestPromptErrorExplainsNoLaterTimeout(t *testing.T) {
 	g := Gauge{Readiness: true}
 	now := play(&g, "200 slow timed_out late-503")
-	g.AddLate(probe.Result{Start: now, End: now, Outcome: "503", ExitCode: 1})
+	g.AddLate(finding.Of(probe.Result{Start: now, End: now, Outcome: "503", ExitCode: 1}))
 	if got := Of(&g); got != condition.Calm {
 		t.Errorf("after the error: load %d", got)
 	}
-	g.AddTimeout(probe.Result{Start: now, End: now.Add(g.Timeout), Outcome: "timed_out", ExitCode: 1})
+	g.AddTimeout(finding.Of(probe.Result{Start: now, End: now.Add(g.Timeout), Outcome: "timed_out", ExitCode: 1}))
 	if got := Of(&g); got != condition.Stalled {
 		t.Errorf("after the timeout: load %d", got)
 	}
@@ -115,8 +118,8 @@ func TestPromptErrorExplainsNoLaterTimeout(t *testing.T) {
 func TestSlowProbeMayVary(t *testing.T) {
 	for took, busy := range map[time.Duration]bool{6 * time.Second: false, 9 * time.Second: true} {
 		g := Gauge{Timeout: 12 * time.Second}
-		g.Add(probe.Result{Start: start, End: start.Add(4 * time.Second)})
-		g.Add(probe.Result{Start: start, End: start.Add(took)})
+		g.Add(finding.Of(probe.Result{Start: start, End: start.Add(4 * time.Second)}))
+		g.Add(finding.Of(probe.Result{Start: start, End: start.Add(took)}))
 		if g.Busy() != busy {
 			t.Errorf("a pass in %v: busy %t", took, g.Busy())
 		}

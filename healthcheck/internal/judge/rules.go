@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package judge
+
+import (
+	"time"
+
+	"satld/internal/model/guess"
+)
+
+// Times that are the same for every probe.
+const (
+	// MinWait is the shortest wait between two probes.
+	MinWait = time.Millisecond
+	// DockerInterval and DockerStartInterval are Docker's defaults.
+	DockerInterval      = 30 * time.Second
+	DockerStartInterval = 5 * time.Second
+)
+
+// Rules are the settings of one probe, as far as they decide anything. With only a Spec, the specification applies.
+type Rules struct {
+	Spec
+	Profile
+	Preset
+}
+
+// Spec has the fields of the specification.
+type Spec struct {
+	Interval, Timeout          time.Duration
+	Retries                    int
+	StartPeriod, StartInterval time.Duration
+}
+
+// Profile has what labels and profiles add. Most fields are those of healthcheck.Settings.
+type Profile struct {
+	First         time.Duration
+	FixedRate     bool
+	StartByPeriod bool
+	StartLimit    time.Duration
+	Gate          bool
+	ReplaceAfter  int
+	ReturnAfter   int
+	KeepsRunning  bool // the actions unroute and none
+	KeepsTraffic  bool // the action none
+	Readiness     bool
+	Connects      bool // the probe opens a connection to the task
+}
+
+// Preset says which settings satld has chosen, and not the user.
+type Preset struct {
+	Guesses guess.Set
+	Docker  DockerTimes
+
+	PlainClient bool // its command is that of an HTTP or TCP client
+}
+
+// Requirements are what a node knows about the services that a task requires: see healthcheck.Requirements.
+type Requirements struct {
+	ExcusedUntil time.Time
+	Patience     time.Duration
+}
+
+// patient reports whether it is too early to replace a task that has been failing since the given time.
+func (q Requirements) patient(since, now time.Time) bool {
+	return q.Patience > 0 && now.Sub(since) < q.Patience
+}
