@@ -5,11 +5,15 @@ package executor
 import (
 	"context"
 	"sync"
+	"time"
 
 	"satld/internal/model/condition"
 	"satld/internal/model/taskhealth"
 	"satld/internal/util/loop"
 )
+
+// vitalsTimeout limits a reading, which delays a probe.
+const vitalsTimeout = time.Second
 
 // healthNode is the taskhealth.Node of one run of a container. It states facts, and keeps the judge's conclusions.
 type healthNode struct {
@@ -58,6 +62,33 @@ func (n *healthNode) Observe(_ context.Context, failed bool) (o taskhealth.Obser
 	o.BesideCalm, o.Overloaded = choice.BesideCalm, choice.Load.Overloaded()
 	o.OthersServe = failed && n.backends.othersServe(rec)
 	return o
+}
+
+// Vitals implements taskhealth.Node. What cannot be read stays unknown, and then counts in the task's favour.
+func (n *healthNode) Vitals(ctx context.Context) (v taskhealth.Vitals) {
+	rec := n.c.record()
+	if rec.Host { // its sockets cannot be told from the host's
+		return v
+	}
+	err := withTimeout(ctx, vitalsTimeout, func(ctx context.Context) error {
+		servers, err := n.probes.servers(ctx, rec, false)
+		if err != nil {
+			return err
+		}
+		if len(servers) > 0 {
+			v.Listens = taskhealth.Listens
+			return nil
+		}
+		v.Listens = taskhealth.Closed
+		usage, err := n.probes.runtime.Usage(ctx, rec.RuntimeID())
+		v.CPU = time.Duration(usage.CPUStats.CPUUsage.TotalUsage) //nolint:gosec // centuries fit
+		return err
+	})
+	if err != nil {
+		n.log.with(rec).Debug("cannot tell whether task listens and works", "err", err) // it may have just ended
+	}
+	v.At = time.Now()
+	return v
 }
 
 // Report implements taskhealth.Node.

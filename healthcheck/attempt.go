@@ -37,8 +37,7 @@ func (t *track) key() attemptKey { return attemptKey{t.of.ID, t.Purpose} }
 // ended is an attempt with its result, on its way back to the loop.
 type ended struct {
 	attempt *attempt
-	result  Result
-	seen    taskhealth.Observation
+	event   judge.Ended
 }
 
 // done reports whether the loop only has to wait for the attempt to end.
@@ -80,7 +79,7 @@ func (m *Monitor) start(t *track, now time.Time) {
 		e := a.make(ctx, p, func() { m.noteStarted(a) })
 		close(a.ended)
 		select {
-		case m.results <- e:
+		case m.results <- ended{a, e}:
 		case <-m.stopped:
 		}
 	})
@@ -97,16 +96,25 @@ func (m *Monitor) amend(c *watched, now time.Time) {
 }
 
 // make runs outside the loop. It calls started when the probe runs.
-func (a *attempt) make(ctx context.Context, p probe.Probe, started func()) ended {
-	c, e := a.on.of, ended{attempt: a}
-	if c.Around != nil && a.on.judged() {
-		e.result = c.Around(ctx, a.Timeout, func() Result { return a.probe(ctx, p, started) })
-	} else {
-		e.result = a.probe(ctx, p, started)
+func (a *attempt) make(ctx context.Context, p probe.Probe, started func()) judge.Ended {
+	c, e := a.on.of, judge.Ended{Track: a.on.Track, Attempt: a.Attempt}
+	if a.Vitals.Before && c.Node != nil {
+		e.Before = c.Node.Vitals(ctx)
 	}
-	wanted := a.on.Role == taskhealth.Checks || a.on.judged() && !e.result.Passed()
-	if wanted && c.Node != nil && ctx.Err() == nil {
-		e.seen = c.Node.Observe(ctx, !e.result.Passed())
+	if c.Around != nil && a.on.judged() {
+		e.Result = c.Around(ctx, a.Timeout, func() Result { return a.probe(ctx, p, started) })
+	} else {
+		e.Result = a.probe(ctx, p, started)
+	}
+	if c.Node == nil || ctx.Err() != nil {
+		return e
+	}
+	failed := !e.Result.Passed()
+	if failed && a.Vitals.AfterFailure || !failed && a.Vitals.AfterPass {
+		e.After = c.Node.Vitals(ctx)
+	}
+	if a.on.Role == taskhealth.Checks || a.on.judged() && failed {
+		e.Seen = c.Node.Observe(ctx, failed)
 	}
 	return e
 }
@@ -153,14 +161,14 @@ func (m *Monitor) finish(e ended, now time.Time) {
 	delete(m.attempts, t.key())
 	m.deadlines.remove(a)
 	m.endSetup(a, now)
-	switch event := (judge.Ended{Track: t.Track, Attempt: a.Attempt, Result: e.result, Seen: e.seen}); {
+	switch {
 	case a.abandoned:
 	case a.stuck:
 		m.step(t.of, judge.Skipped{Track: t.Track}, now)
 	case t.judged():
-		m.stepResult(t.of, event, e.result, now)
+		m.stepResult(t.of, e.event, e.event.Result, now)
 	default:
-		m.step(t.of, event, now)
+		m.step(t.of, e.event, now)
 	}
 }
 

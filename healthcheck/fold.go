@@ -3,8 +3,6 @@
 package healthcheck
 
 import (
-	"regexp"
-	"slices"
 	"time"
 
 	"satld/healthcheck/internal/finding"
@@ -66,8 +64,6 @@ func (h Health) probe(s Settings, started time.Time) *judge.Probe {
 	return &p
 }
 
-var plainClient = regexp.MustCompile(`\b(curl|wget|fetch|nc)\b|https?://`)
-
 // rules returns the settings that decide a verdict.
 func (s Settings) rules() judge.Rules {
 	return judge.Rules{
@@ -79,6 +75,6 @@ func (s Settings) rules() judge.Rules {
 			ReplaceAfter: s.ReplaceAfter, ReturnAfter: s.ReturnAfter, KeepsRunning: s.Action != Replace, KeepsTraffic: s.Action == None,
 			Readiness: s.Readiness, Connects: s.Kind.Connects(),
 		},
-		Preset: judge.Preset{Guesses: s.guesses, Docker: s.docker, PlainClient: slices.ContainsFunc(s.Argv, plainClient.MatchString)},
+		Preset: judge.Preset{Guesses: s.guesses, Docker: s.docker},
 	}
 }

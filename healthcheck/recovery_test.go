@@ -3,6 +3,7 @@
 package healthcheck
 
 import (
+	"context"
 	"strconv"
 	"testing"
 	"time"
@@ -71,16 +72,15 @@ func TestMinutesAreForRecovery(t *testing.T) {
 		{"", Result{ExitCode: -1, Outcome: "timed_out"}, limit, soon},
 		{"curl -f localhost", printed(22, curl500), dockers, soon},
 		{"curl -f localhost", printed(22, curl503), limit, minutes},
-		{"curl -sf localhost || exit 1", printed(1, ""), limit, soon},
-		{"curl -f localhost", Result{ExitCode: -1, Phase: probe.PhaseRun}, limit, soon},
 		{"wget -q localhost", printed(1, "wget: server returned error: HTTP/1.1 502 Bad Gateway"), limit, soon},
 		{"wget localhost", printed(8, "ERROR 500: Internal Server Error."), dockers, soon},
-		{"node check.js", printed(1, "connect ECONNREFUSED 127.0.0.1:80"), limit, soon},
+		{"curl -sf localhost || exit 1", printed(1, ""), limit, minutes},
+		{"curl -f localhost", Result{ExitCode: -1, Phase: probe.PhaseRun}, limit, minutes},
+		{"pg_isready -U nc", printed(1, "rejecting connections"), limit, minutes},
 		{"pg_isready", printed(1, "/run/postgresql:5432 - rejecting connections"), limit, minutes},
 		{"pg_isready", Result{ExitCode: -1, Phase: probe.PhaseRun}, limit, minutes},
 		{"redis-cli -e ping", printed(1, "LOADING Redis is loading the dataset in memory"), limit, minutes},
 		{"redis-cli ping | grep PONG", printed(1, ""), limit, minutes},
-		{"redis-cli ping", printed(1, "Could not connect to Redis at 127.0.0.1:6379: Connection refused"), limit, soon},
 		{"mysqladmin ping", printed(1, `mysqladmin: connect to server failed (111 "Connection refused")`), limit, minutes},
 	} {
 		for guesses, want := range map[guess.Set][2]time.Duration{
@@ -111,12 +111,20 @@ func TestOneErrorEndsNoRecovery(t *testing.T) {
 	}
 }
 
+// failsWith is a probe that always has the same result.
+type failsWith Result
+
+func (r failsWith) Attempt(context.Context, time.Duration) Result {
+	r.Start, r.End = time.Now(), time.Now()
+	return Result(r)
+}
+
 // The record of an earlier release has no guesses. They arrive with the task, after its adoption.
 func TestGuessesArriveLater(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bench) {
 		corrected := withData(t, "curl localhost", dataGuesses)
 		b.Watch(Watch{
-			ID: "a", Adopted: true, Proved: true, Probe: always(7),
+			ID: "a", Adopted: true, Proved: true, Probe: failsWith(printed(22, curl500)),
 			Settings: withData(t, "curl localhost", guess.Set{}), Current: func() Settings { return corrected },
 		})
 		if b.pass(10 * sec); b.health("a").ReplaceReason == "" {

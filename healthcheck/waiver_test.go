@@ -25,7 +25,7 @@ func TestImageProbeIsWaived(t *testing.T) {
 		"a slower site":        {facts.ProbeUntried, failsBetween(0, 200*sec, refused), fate{waived: 90 * sec, healthy: 200 * sec}},
 		"a site that warms up": {facts.ProbeUntried, failsBetween(0, 200*sec, printed(22, curl503)), fate{healthy: 200 * sec}},
 		"endless 503":          {facts.ProbeUntried, failsBetween(0, durations.Forever, printed(22, curl503)), fate{waived: 905 * sec}},
-		"a site that dies":     {facts.ProbeUntried, failsBetween(60*sec, durations.Forever, refused), fate{healthy: 5 * sec, withdrawn: 65 * sec, replaced: 65 * sec}},
+		"a site that dies":     {facts.ProbeUntried, failsBetween(60*sec, durations.Forever, refused), fate{healthy: 5 * sec, withdrawn: 65 * sec, replaced: 355 * sec}},
 		"a bad release":        {facts.ProbeProved, failsBetween(0, durations.Forever, printed(22, curl500)), fate{withdrawn: 90 * sec, replaced: 90 * sec}},
 	} {
 		guesses := dataGuesses

@@ -68,6 +68,8 @@ type (
 		Attempt Attempt
 		Result  probe.Result
 		Seen    taskhealth.Observation
+
+		Before, After taskhealth.Vitals // if the attempt has asked for them
 	}
 	// Stuck is a failure of a regular attempt that cannot be killed, and so has not ended.
 	Stuck struct {
@@ -133,4 +135,8 @@ type Attempt struct {
 	With    taskhealth.Role // whose probe it runs
 	Method  Method
 	Timeout time.Duration
+	Vitals  Readings
 }
+
+// Readings say when an attempt reads the task's vitals.
+type Readings struct{ Before, AfterPass, AfterFailure bool }

@@ -3,22 +3,26 @@
 package judge
 
 import (
-	"regexp"
 	"time"
 
 	"satld/healthcheck/internal/finding"
 	"satld/healthcheck/probe"
-	"satld/internal/model/probeoutput"
+	"satld/internal/model/taskhealth"
+	"satld/internal/util/loop"
 )
 
 // This file keeps the preset's minutes for tasks that may be starting or recovering.
 //
 // Rules: docs/reference/health/preset.md, "Time to recover".
 
-// steadyErrors is how long a starting task must answer with errors until it counts as broken.
-const steadyErrors = 30 * time.Second
-
-var mysqlClient = regexp.MustCompile(`(?i)mysql|mariadb`)
+const (
+	// steadyErrors is how long a starting task must answer with errors until it counts as broken.
+	steadyErrors = 30 * time.Second
+	// A task does no work if it uses less than 1/idleShare of a CPU. A supervisor or a loop around sleep(1) stays below that.
+	idleShare = 500
+	// portsInterval is the time between two looks at the ports of a task that passes, until it listens.
+	portsInterval = time.Minute
+)
 
 // mayBeStarting reports whether a slow start explains a failure before the first pass.
 func mayBeStarting(f finding.Finding) bool {
@@ -32,12 +36,46 @@ func (p *Probe) mayBeRecovering(f finding.Finding) bool {
 		return f.Reply == finding.Unavailable
 	case f.Phase == probe.PhaseSetup:
 		return true // this says nothing about the task
-	case p.Rules.Connects, p.Rules.PlainClient:
-		return false
-	case probeoutput.Refused(f.Output):
-		return mysqlClient.MatchString(f.Output) // PostgreSQL and Redis listen while they recover, but MySQL does not
 	}
-	return true
+	// A command may fail for any reason, so the task's behaviour decides. Some databases listen while they recover, and the others work.
+	return !p.Rules.Connects && !f.Dead
+}
+
+// vitals are what is remembered of a task's behaviour.
+type vitals struct {
+	listened bool              // while it passed
+	last     taskhealth.Vitals // at the end of an attempt
+}
+
+// watchesVitals reports whether a rule depends on them. Reading them is not free.
+func (w *Watched) watchesVitals() bool { return w.Rules.Guesses.ReplaceAfter && !w.Rules.Connects }
+
+// vitalsWanted returns when an attempt that begins now must read the task's vitals.
+func (w *Watched) vitalsWanted(now time.Time) (r Readings) {
+	if w.watchesVitals() {
+		r.Before = w.vitals.listened && w.vitals.last.Listens == taskhealth.Closed
+		r.AfterFailure = w.vitals.listened
+		r.AfterPass = !w.vitals.listened && now.Sub(w.vitals.last.At) >= portsInterval
+	}
+	return r
+}
+
+// examine reports whether a task that once listened has neither done so nor worked since its last probe. The time of
+// the probes themselves is left out, because their commands count as the task's processes.
+func (w *Watched) examine(e Ended) (dead bool) {
+	v, last := &w.vitals, w.vitals.last
+	if e.Result.Passed() {
+		v.listened = v.listened || e.After.Listens == taskhealth.Listens
+		v.last = taskhealth.Vitals{At: loop.Later(last.At, e.After.At)}
+		return false
+	}
+	if !v.listened {
+		return false
+	}
+	v.last = e.After
+	closed := last.Listens == taskhealth.Closed && e.Before.Listens == taskhealth.Closed && e.After.Listens == taskhealth.Closed
+	measured := last.CPU > 0 && e.Before.CPU >= last.CPU
+	return closed && measured && e.Before.CPU-last.CPU < e.Before.At.Sub(last.At)/idleShare
 }
 
 // noteBroken counts the failures in a row that no start or recovery explains.

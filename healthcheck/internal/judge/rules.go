@@ -50,8 +50,6 @@ type Profile struct {
 type Preset struct {
 	Guesses guess.Set
 	Docker  DockerTimes
-
-	PlainClient bool // its command is that of an HTTP or TCP client
 }
 
 // Requirements are what a node knows about the services that a task requires: see healthcheck.Requirements.

@@ -30,6 +30,7 @@ type Watched struct {
 
 	active, paused bool
 	due            time.Time // of the next regular attempt
+	vitals         vitals
 	gauge          load.Gauge
 	late, lastCall bool // these attempts are under way
 	retryLate      bool // an error of the late probe is followed by another one
@@ -88,7 +89,7 @@ func (t *Task) Attempt(track Track, now time.Time) Attempt {
 	case LastCall:
 		a.Timeout = load.LastCall
 	default:
-		a.Timeout = w.TimeoutAt(now)
+		a.Timeout, a.Vitals = w.TimeoutAt(now), w.vitalsWanted(now)
 		if w.Start.Gate.controlDue {
 			a.Method = Control
 		} else if w.inGate() {
@@ -178,6 +179,7 @@ func (s *step) ended(e Ended) {
 	case e.Track.Purpose == LastCall:
 		s.lastCallEnded(f)
 	default:
+		f.Dead = s.Probes[role].examine(e)
 		s.judge(role, s.weigh(role, e.Attempt, f, e.Seen))
 		s.schedule(role)
 	}

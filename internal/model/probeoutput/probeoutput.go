@@ -11,7 +11,6 @@ import (
 
 var (
 	httpStatus = regexp.MustCompile(`(?:returned error: |ERROR |HTTP Error |HTTP/[\d.]+ )([45]\d\d)\b|(?i:error:? )(429|503)\b`)
-	refused    = regexp.MustCompile(`(?i)connection refused|ECONNREFUSED|\b(curl|wget): `)
 	timedOut   = regexp.MustCompile(`(?im)timed out|^Terminated$`)
 	cannotFork = regexp.MustCompile(`(?i)can(not|'t) fork|fork: (retry|resource)`)
 )
@@ -26,9 +25,6 @@ func HTTPStatus(output string) int {
 	status, _ := strconv.Atoi(m[1] + m[2]) // one of them has three digits
 	return status
 }
-
-// Refused reports whether a connection was refused, or curl or wget has complained.
-func Refused(output string) bool { return refused.MatchString(output) }
 
 // TimedOut reports whether the command has reached a time limit of its own.
 func TimedOut(output string) bool { return timedOut.MatchString(output) }

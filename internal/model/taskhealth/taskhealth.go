@@ -6,6 +6,7 @@ package taskhealth
 
 import (
 	"context"
+	"time"
 
 	"satld/internal/model/condition"
 )
@@ -20,13 +21,15 @@ const (
 	Checks             // the checks for ejection; their probe looks at the task's ports
 )
 
-// Node is the node's side of one run of a task. Probes with equal Nodes are judged together. Only Observe may block.
+// Node is the node's side of one run of a task. Probes with equal Nodes are judged together. Only the methods with a context may block.
 type Node interface {
 	// Recorded returns the last conclusions, which may be those of an earlier daemon.
 	Recorded() (Standing, Ejection)
 	Facts() Facts
 	// Observe is called after a probe that has failed, and after each check.
 	Observe(ctx context.Context, failed bool) Observation
+	// Vitals returns what the task does now.
+	Vitals(ctx context.Context) Vitals
 
 	// Report is called when the standing has changed.
 	Report(Standing)
@@ -51,6 +54,23 @@ type Observation struct {
 	BesideCalm  bool // such a task passes in its usual time
 	Overloaded  bool // its traffic is that of an overloaded task
 }
+
+// Vitals are what a task does at a moment. The zero value knows nothing.
+type Vitals struct {
+	At      time.Time
+	Listens Listening
+	CPU     time.Duration // what all its processes have used so far; 0 if that is not known
+}
+
+// Listening says whether a task has a TCP port open, even if only on its loopback.
+type Listening int
+
+// The values.
+const (
+	MayListen Listening = iota
+	Listens
+	Closed
+)
 
 // Standing is what a task's results say beside its verdicts.
 type Standing struct {
