@@ -76,6 +76,11 @@ func TestMinutesAreForRecovery(t *testing.T) {
 		{"wget localhost", printed(8, "ERROR 500: Internal Server Error."), dockers, soon},
 		{"curl -sf localhost || exit 1", printed(1, ""), limit, minutes},
 		{"curl -f localhost", Result{ExitCode: -1, Phase: probe.PhaseRun}, limit, minutes},
+		{"ture", printed(127, "sh: ture: not found"), dockers, minutes},
+		{"ture", Result{ExitCode: -1, Phase: probe.PhaseStart, Output: "executable file not found in $PATH"}, dockers, minutes},
+		{"/check", printed(126, "sh: /check: Permission denied"), dockers, minutes},
+		{"/check", printed(126, "bash: fork: retry: Resource temporarily unavailable"), limit, minutes},
+		{"/check", Result{ExitCode: -1, Phase: probe.PhaseStart, Output: "fork/exec: cannot allocate memory"}, limit, minutes},
 		{"pg_isready -U nc", printed(1, "rejecting connections"), limit, minutes},
 		{"pg_isready", printed(1, "/run/postgresql:5432 - rejecting connections"), limit, minutes},
 		{"pg_isready", Result{ExitCode: -1, Phase: probe.PhaseRun}, limit, minutes},
@@ -94,6 +99,30 @@ func TestMinutesAreForRecovery(t *testing.T) {
 				t.Errorf("%q, %q, %+v: replaced after %v, want %v", c.command, c.failure.Outcome+c.failure.Output, guesses, got, want)
 			}
 		}
+	}
+}
+
+func TestMissingProgramGetsItsOwnRetries(t *testing.T) {
+	hc := &container.HealthConfig{Test: []string{"CMD", "ture"}, Interval: 2 * sec, Timeout: sec, Retries: 4}
+	p, err := Resolve(Spec{Healthcheck: hc, Labels: labelsOf("start-limit=15m replace-after=5m"), Guesses: dataGuesses})
+	if err != nil {
+		t.Fatal(err)
+	}
+	missing := printed(127, "ture: not found")
+	if got, _ := playOut(p.Settings, failsBetween(0, time.Hour, missing), time.Hour); got.replaced != 8*sec {
+		t.Errorf("a typo: %+v", got)
+	}
+	if got, _ := playOut(p.Settings, failsBetween(0, 7*sec, missing), time.Hour); got != (fate{healthy: 8 * sec}) {
+		t.Errorf("installed by the entrypoint: %+v", got)
+	}
+	recovers := func(at time.Duration) (Result, time.Duration) {
+		if at < 7*sec {
+			return missing, 0
+		}
+		return failsBetween(0, 10*time.Minute, printed(1, "rejecting connections"))(at)
+	}
+	if got, _ := playOut(p.Settings, recovers, time.Hour); got != (fate{healthy: 10 * time.Minute}) {
+		t.Errorf("installed before a long recovery: %+v", got)
 	}
 }
 

@@ -100,7 +100,8 @@ func Of(r probe.Result) Finding {
 	}
 	f.Reply = replyOf(statusOf(r))
 	f.Symptom = symptomOf(r, f.Reply)
-	f.Unrunnable = r.Phase == probe.PhaseStart || r.ExitCode == notExecutable || r.ExitCode == notFound
+	notExecuted := r.Phase == probe.PhaseStart || r.ExitCode == notExecutable || r.ExitCode == notFound
+	f.Unrunnable = notExecuted && !probeoutput.LacksResources(r.Output)
 	if r.Outcome == probe.NotServing {
 		f.Reply = Unavailable // only now, because it is no sign of load
 	}

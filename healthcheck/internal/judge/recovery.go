@@ -26,7 +26,7 @@ const (
 
 // mayBeStarting reports whether a slow start explains a failure before the first pass.
 func mayBeStarting(f finding.Finding) bool {
-	return f.Reply != finding.ClientError && f.Reply != finding.ServerError
+	return !f.Unrunnable && f.Reply != finding.ClientError && f.Reply != finding.ServerError
 }
 
 // mayBeRecovering reports whether a recovery explains the failure of a task that has passed before.
@@ -98,7 +98,7 @@ func (p *Probe) noteBroken(f finding.Finding) {
 
 // isBroken reports whether the task has lost the preset's minutes, as of its last result.
 func (p *Probe) isBroken(f finding.Finding) bool {
-	if p.InStart() && f.End.Sub(p.broken.Since) < steadyErrors {
+	if p.InStart() && !f.Unrunnable && f.End.Sub(p.broken.Since) < steadyErrors {
 		return false
 	}
 	return p.broken.Count > 0 && p.broken.Count >= p.Rules.Retries

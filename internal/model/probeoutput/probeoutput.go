@@ -13,6 +13,7 @@ var (
 	httpStatus = regexp.MustCompile(`(?:returned error: |ERROR |HTTP Error |HTTP/[\d.]+ )([45]\d\d)\b|(?i:error:? )(429|503)\b`)
 	timedOut   = regexp.MustCompile(`(?im)timed out|^Terminated$`)
 	cannotFork = regexp.MustCompile(`(?i)can(not|'t) fork|fork: (retry|resource)`)
+	shortage   = regexp.MustCompile(`(?i)temporarily unavailable|cannot allocate|out of memory|oom-killed|too many open files`)
 )
 
 // HTTPStatus returns the error status that curl, wget or Python has printed, or 0. The statuses of a busy server
@@ -31,3 +32,6 @@ func TimedOut(output string) bool { return timedOut.MatchString(output) }
 
 // CannotFork reports whether a shell could not start a process.
 func CannotFork(output string) bool { return cannotFork.MatchString(output) }
+
+// LacksResources reports whether the task or its node had no processes, memory or files left for the command.
+func LacksResources(output string) bool { return CannotFork(output) || shortage.MatchString(output) }
