@@ -29,6 +29,7 @@ type database struct {
 	from            time.Time
 	listens, stayed bool    // before that time, and after it
 	share           float64 // of a CPU that it uses; negative if that cannot be read
+	reads           bool
 	probes          time.Duration
 }
 
@@ -55,6 +56,9 @@ func (d *database) Usage(context.Context, string) (s container.StatsResponse, er
 		return s, fault.NotSupported("not counted")
 	}
 	s.CPUStats.CPUUsage.TotalUsage = uint64(d.probes + time.Duration(d.share*float64(time.Since(d.from))))
+	if d.reads {
+		s.BlkioStats.IoServiceBytesRecursive = []container.BlkioStatEntry{{Value: uint64(time.Since(d.from).Seconds())}}
+	}
 	return s, nil
 }
 
@@ -66,6 +70,7 @@ func TestBehaviourDecidesTheTimeToRecover(t *testing.T) {
 	}{
 		"it listens while it recovers":  {database{listens: true, stayed: true}, minutes},
 		"it works without listening":    {database{listens: true, share: 0.005}, minutes},
+		"it waits for a slow disk":      {database{listens: true, reads: true}, minutes},
 		"it has never listened":         {database{}, minutes},
 		"its use of the CPU is unknown": {database{listens: true, share: -1}, minutes},
 		"only its supervisor is left":   {database{listens: true, share: 0.001}, soon},

@@ -82,6 +82,9 @@ func (n *healthNode) Vitals(ctx context.Context) (v taskhealth.Vitals) {
 		v.Listens = taskhealth.Closed
 		usage, err := n.probes.runtime.Usage(ctx, rec.RuntimeID())
 		v.CPU = time.Duration(usage.CPUStats.CPUUsage.TotalUsage) //nolint:gosec // centuries fit
+		for _, disk := range usage.BlkioStats.IoServiceBytesRecursive {
+			v.DiskIO += disk.Value
+		}
 		return err
 	})
 	if err != nil {

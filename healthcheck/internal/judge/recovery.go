@@ -18,7 +18,7 @@ import (
 const (
 	// steadyErrors is how long a starting task must answer with errors until it counts as broken.
 	steadyErrors = 30 * time.Second
-	// A task does no work if it uses less than 1/idleShare of a CPU. A supervisor or a loop around sleep(1) stays below that.
+	// An idle task uses less than 1/idleShare of a CPU. A supervisor or a loop around sleep(1) stays below that.
 	idleShare = 500
 	// portsInterval is the time between two looks at the ports of a task that passes, until it listens.
 	portsInterval = time.Minute
@@ -74,8 +74,13 @@ func (w *Watched) examine(e Ended) (dead bool) {
 	}
 	v.last = e.After
 	closed := last.Listens == taskhealth.Closed && e.Before.Listens == taskhealth.Closed && e.After.Listens == taskhealth.Closed
-	measured := last.CPU > 0 && e.Before.CPU >= last.CPU
-	return closed && measured && e.Before.CPU-last.CPU < e.Before.At.Sub(last.At)/idleShare
+	return closed && idle(last, e.Before)
+}
+
+// idle reports whether two readings show that a task has done no work between them.
+func idle(from, to taskhealth.Vitals) bool {
+	measured := from.CPU > 0 && to.CPU >= from.CPU
+	return measured && to.CPU-from.CPU < to.At.Sub(from.At)/idleShare && to.DiskIO == from.DiskIO
 }
 
 // noteBroken counts the failures in a row that no start or recovery explains.

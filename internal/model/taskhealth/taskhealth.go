@@ -60,6 +60,7 @@ type Vitals struct {
 	At      time.Time
 	Listens Listening
 	CPU     time.Duration // what all its processes have used so far; 0 if that is not known
+	DiskIO  uint64        // a count that grows when they read or write a disk, if the system has one
 }
 
 // Listening says whether a task has a TCP port open, even if only on its loopback.
