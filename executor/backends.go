@@ -12,7 +12,6 @@ import (
 	"satld/executor/internal/stop"
 	"satld/healthcheck"
 	"satld/internal/model/condition"
-	"satld/internal/model/software"
 	"satld/network"
 	"satld/swarmspec"
 	"satld/traffic"
@@ -127,8 +126,7 @@ func (b *backends) backend(r Record) traffic.Backend {
 		ContainerID: r.ID, Name: r.Name, Replica: string(r.Replica), Hostname: r.TaskHostname, ComposeName: r.Compose().Name(),
 		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, Slot: r.Slot, NodeID: r.NodeID,
 		NotReadyNames: r.NotReadyNames, FailOpen: r.FailOpen, KeepConnections: r.KeepConnections,
-		Software: software.Of(r.Image, r.Args),
-		Canary:   r.Canary != swarmspec.NoCanary, Standby: r.Canary == swarmspec.CanaryStandby,
+		Canary: r.Canary != swarmspec.NoCanary, Standby: r.Canary == swarmspec.CanaryStandby,
 	}.With(b.standing(r))
 	if r.Config != nil {
 		if r.TaskID != "" {

@@ -20,43 +20,63 @@ func (t *Table) serviceAddrs(m *matches) (addrs []netip.Addr) {
 	if hosts := m.addrs(m.aliasIsHostname); hosts != nil && !served {
 		return hosts
 	}
-	vips := make(map[[2]string]netip.Addr) // by service and network
+	type place struct{ service, network string }
+	stable := make(map[place][]netip.Addr)
 	for _, to := range m.targets {
-		at := [2]string{to.ServiceID, to.at.NetworkID}
-		if _, asked := vips[at]; !asked {
-			vips[at] = t.vipFor(m.query, to)
+		at := place{to.ServiceID, to.at.NetworkID}
+		if _, asked := stable[at]; !asked {
+			stable[at] = t.stableAddrs(m, to)
+			addrs = append(addrs, stable[at]...)
 		}
 		wantsUnready := !served || m.fromService(to.record)
-		switch {
-		case vips[at].IsValid():
-			addrs = append(addrs, vips[at])
-		case to.serves(), wantsUnready && to.listedUnready():
+		listed := to.serves() || wantsUnready && to.listedUnready()
+		if listed && stable[at] == nil {
 			addrs = to.at.appendAddrs(addrs)
 		}
-	}
-	if addrs == nil {
-		return t.lastAddrs(m)
 	}
 	return addrs
 }
 
-// lastAddrs returns, for Redis and Sentinel, the address of a peer that does not serve. Like the virtual IP that it
-// stands for, it always resolves. A Sentinel that cannot resolve the primary during a failover records that server
-// twice, and then refuses its own configuration at the next start.
-func (t *Table) lastAddrs(m *matches) (addrs []netip.Addr) {
-	if m.asker == nil || !m.asker.Software.Redis {
-		return nil
+// stableAddrs returns what the name of a target's service resolves to whether or not a task serves: the address of
+// its one replica, or its virtual IP. It returns nil if the name lists the serving tasks.
+func (t *Table) stableAddrs(m *matches, to target) []netip.Addr {
+	if m.fromService(to.record) {
+		return nil // replicas pass each other's addresses on, and a virtual IP hides them
 	}
-	for _, to := range m.targets {
-		if m.fromService(to.record) || !t.fromPeer(m.query, to) {
-			continue
-		}
-		claims := t.currentClaims(false).claims
-		if last := claims.LastOf(to.at.NetworkID, network.Owner{ServiceID: to.ServiceID}); last.IsValid() {
-			addrs = Endpoint{Addr: last, Addr6: claims[last].Addr6}.appendAddrs(addrs)
+	if t.resolvesToReplica(to) {
+		if addrs := t.replicaAddrs(m, to); addrs != nil {
+			return addrs
 		}
 	}
-	return addrs
+	if vip := t.namedVIP(to.ServiceID, to.at.NetworkID); vip.IsValid() {
+		return []netip.Addr{vip}
+	}
+	return nil
+}
+
+func (t *Table) resolvesToReplica(to target) bool {
+	if t.cfg.Known == nil || to.ServiceID == "" {
+		return false
+	}
+	return slices.ContainsFunc(t.cfg.Known(strings.ToLower(to.ServiceName)), func(service Backend) bool {
+		return service.ServiceID == to.ServiceID && service.hasReplicaName()
+	})
+}
+
+// replicaAddrs returns the address that the replica of a service has or had last, or nil if it never had one. Like
+// the virtual IP, it is IPv4 only, and does not depend on health. A Sentinel that gets another answer during a failover
+// records the primary twice, and then refuses its own configuration at the next start.
+func (t *Table) replicaAddrs(m *matches, of target) []netip.Addr {
+	tasks := matches{targets: slices.DeleteFunc(slices.Clone(m.targets), func(to target) bool {
+		return to.ServiceID != of.ServiceID || to.at.NetworkID != of.at.NetworkID
+	})}
+	if addrs := tasks.addrs(target.serves, target.stays, target.runs); addrs != nil {
+		return slices.DeleteFunc(addrs, netip.Addr.Is6)
+	}
+	if last := t.currentClaims(false).claims.LastOf(of.at.NetworkID, network.Owner{ServiceID: of.ServiceID}); last.IsValid() {
+		return []netip.Addr{last}
+	}
+	return nil
 }
 
 // isOther reports whether the name leads to a task besides the asker and the one that the asker replaces.
@@ -75,29 +95,4 @@ func (q query) isOther(to target) bool {
 // name. In a Compose project, each fixed host name is also an alias.
 func (m *matches) aliasIsHostname(to target) bool {
 	return m.best.kind == byAlias && to.Hostname.Name == m.name && to.shortName() != m.name && to.stays()
-}
-
-// vipFor returns the virtual IP that the asker gets in place of a task's address, or an invalid address.
-//
-// Peers get none. Through a virtual IP, Redis would see its replicas under the addresses of their nodes,
-// and Sentinel would know one server under two addresses.
-func (t *Table) vipFor(q query, to target) netip.Addr {
-	vip := t.namedVIP(to.ServiceID, to.at.NetworkID)
-	if vip.IsValid() && t.fromPeer(q, to) {
-		return netip.Addr{}
-	}
-	return vip
-}
-
-// fromPeer reports whether the asker belongs to a task's service, or runs the software that this service expects of peers.
-func (t *Table) fromPeer(q query, to target) bool {
-	if q.fromService(to.record) {
-		return true
-	}
-	if q.asker == nil || t.cfg.Known == nil {
-		return false
-	}
-	return slices.ContainsFunc(t.cfg.Known(strings.ToLower(to.ServiceName)), func(service Backend) bool {
-		return service.ServiceID == to.ServiceID && service.Software.Same(q.asker.Software)
-	})
 }

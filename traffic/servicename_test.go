@@ -3,16 +3,16 @@
 package traffic
 
 import (
+	"encoding/json"
 	"net/netip"
+	"strings"
 	"testing"
 
-	"satld/internal/model/software"
 	"satld/network"
 )
 
 func TestWhoGetsTheVirtualIP(t *testing.T) {
-	const peer, client, vip = 50, 51, 100
-	redis := func(b *Backend) { b.Software = software.Of("redis", nil) }
+	const client, vip = 51, 100
 	for title, c := range map[string]struct {
 		tasks []Backend
 		asker byte
@@ -21,10 +21,6 @@ func TestWhoGetsTheVirtualIP(t *testing.T) {
 		"a client":                    {[]Backend{task(1, serving)}, client, []byte{vip}},
 		"a client, before any task":   {nil, client, []byte{vip}},
 		"a client, with not-ready":    {[]Backend{task(1, notReady)}, client, []byte{vip}},
-		"a peer":                      {[]Backend{task(1, serving)}, peer, []byte{1}},
-		"a peer, before any task":     {nil, peer, nil},
-		"a peer, at the gate":         {[]Backend{task(1)}, peer, nil},
-		"a peer, with not-ready":      {[]Backend{task(1, notReady)}, peer, []byte{1}},
 		"the task itself":             {[]Backend{task(1, serving)}, 1, []byte{1}},
 		"its starting successor":      {[]Backend{task(1, serving), task(2, inSlot(1))}, 2, []byte{2}},
 		"a successor without a probe": {[]Backend{task(1, serving), task(2, inSlot(1), serving)}, 2, []byte{2}},
@@ -33,8 +29,8 @@ func TestWhoGetsTheVirtualIP(t *testing.T) {
 	} {
 		t.Run(title, func(t *testing.T) {
 			tab := Snapshot{
-				Backends: append(c.tasks, task(peer, service("replica"), redis), task(client, service("proxy"))),
-				Services: map[string][]Backend{"web": {task(0, redis)}},
+				Backends: append(c.tasks, task(client, service("proxy"))),
+				Services: map[string][]Backend{"web": {task(0)}},
 				VIPs:     map[string]netip.Addr{vipKey("s-web", "front"): addr(vip)},
 			}.Table()
 			expectName(t, tab, c.asker, "web", c.want...)
@@ -46,20 +42,53 @@ func TestSuccessorResolvesItsSlotToItself(t *testing.T) {
 	expectName(t, table(t, task(1, serving), task(2, inSlot(1))), 2, "web.1", 2)
 }
 
-func TestSentinelResolvesAPrimaryThatIsAway(t *testing.T) {
-	const peer, client, kept = 50, 51, 7
-	for image, want := range map[string][]byte{"redis": {kept}, "shop": nil} {
-		runs := func(b *Backend) { b.Software = software.Of(image, nil) }
-		tab := Snapshot{
-			Backends: []Backend{task(peer, service("other"), runs), task(client, service("proxy"))},
-			Services: map[string][]Backend{"web": {task(0, runs)}},
-		}.Table()
-		tab.cfg.Addresses = &fakeAddresses{claims: network.Claims{
-			addr(kept): {NetworkID: "front", Owner: network.Owner{ServiceID: "s-web", Slot: "1"}, Ended: true},
-			addr(100):  {NetworkID: "front", Owner: network.Owner{ServiceID: "s-web"}, VIP: true},
-		}}
-		tab.forgetClaims()
-		expectName(t, tab, peer, "web", want...)
-		expectName(t, tab, client, "web")
+func TestNameOfASingleReplica(t *testing.T) {
+	const client, last, vip = 50, 7, 100
+	var ofLastRelease Backend
+	if err := json.Unmarshal([]byte(`{"Software":{"Image":"redis","Redis":true}}`), &ofLastRelease); err != nil {
+		t.Fatal(err)
+	}
+	services := map[string]Backend{
+		"this release": task(0).WithReplicaName(),
+		"0.6.0":        task(0, func(b *Backend) { b.Software = ofLastRelease.Software }),
+	}
+	dualStack := func(b *Backend) { b.Endpoints[0].Addr6 = netip.MustParseAddr("fd00::1") }
+	for title, c := range map[string]struct {
+		tasks  []Backend
+		hasRun bool
+		want   byte
+	}{
+		"it serves":            {tasks: []Backend{task(1, serving)}, want: 1},
+		"it has IPv6":          {tasks: []Backend{task(1, serving, dualStack)}, want: 1},
+		"it starts":            {tasks: []Backend{task(1)}, want: 1},
+		"it is unhealthy":      {tasks: []Backend{task(1, unhealthy)}, want: 1},
+		"another task is left": {tasks: []Backend{task(1), task(2, serving)}, want: 2},
+		"it is away":           {hasRun: true, want: last},
+		"it has never run":     {want: vip},
+	} {
+		for manager, web := range services {
+			t.Run(title+"/"+manager, func(t *testing.T) {
+				tab := Snapshot{
+					Backends: append(c.tasks, task(client, service("other"))),
+					Services: map[string][]Backend{"web": {web}},
+					VIPs:     map[string]netip.Addr{vipKey("s-web", "front"): addr(vip)},
+				}.Table()
+				if c.hasRun {
+					tab.cfg.Addresses = &fakeAddresses{claims: network.Claims{
+						addr(last): {NetworkID: "front", Owner: network.Owner{ServiceID: "s-web", Slot: "1"}, Ended: true},
+						addr(vip):  {NetworkID: "front", Owner: network.Owner{ServiceID: "s-web"}, VIP: true},
+					}}
+					tab.forgetClaims()
+				}
+				expectName(t, tab, client, "web", c.want)
+			})
+		}
+	}
+}
+
+func TestLastReleaseReadsTheNameOfASingleReplica(t *testing.T) {
+	data, err := json.Marshal(Backend{}.WithReplicaName())
+	if err != nil || !strings.Contains(string(data), `"Software":{"Redis":true}`) {
+		t.Errorf("%s, %v", data, err)
 	}
 }

@@ -29,7 +29,6 @@ import (
 	"net/netip"
 	"time"
 
-	"satld/internal/model/software"
 	"satld/traffic/redirect"
 )
 
@@ -65,8 +64,13 @@ type Backend struct {
 	FailOpen      bool              `json:",omitzero"`  // service label satl.traffic.fail-open=true
 	// KeepConnections is the service label satl.traffic.keep-connections=true: its address leads to it while it is withdrawn.
 	KeepConnections bool `json:",omitzero"`
-	// Software is what a container of this node runs. In a result of Config.Known, it is what the service's peers run.
-	Software software.ID `json:",omitzero"`
+	// ResolvesToReplica is set in a result of Config.Known: the service's name has the address of its one replica, and
+	// not the virtual IP.
+	ResolvesToReplica bool `json:",omitzero"`
+	// Software is how nodes of release 0.6.0 say ResolvesToReplica.
+	//
+	// Deprecated: use ResolvesToReplica and WithReplicaName.
+	Software Software `json:",omitzero"`
 	// Detection is the longest time until its probes withdraw it if it hangs. Of a task on another node, it
 	// is known only if its service is required by another.
 	Detection time.Duration `json:",omitempty"`

@@ -168,7 +168,10 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 	freebsd := slices.ContainsFunc(v.nodes, isFreeBSD)
 	inherits := func(t *api.Task) bool {
 		s := services[t.ServiceID]
-		return s != nil && mayHaveData(t) && keepsAddresses(&s.Spec, traits.OfService(&s.Spec, placer.dirs.labelled(t)), v.claimants[s.ID].Named)
+		if s == nil || len(t.Networks) == 0 {
+			return false
+		}
+		return mayHaveData(t) && keepsAddresses(&s.Spec, traits.OfService(&s.Spec, placer.dirs.labelled(t)), v.claimants[s.ID])
 	}
 	for _, t := range v.tasks {
 		if t.Status.State != api.TaskStateNew {

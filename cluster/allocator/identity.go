@@ -9,7 +9,6 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/model/software"
 	"satld/internal/model/traits"
 	"satld/network"
 	"satld/swarmspec"
@@ -27,13 +26,16 @@ func setIdentity(service *network.Service, spec *api.ServiceSpec) {
 		// Proxies have the virtual IP, so none depends on the addresses of ended tasks.
 		service.Distinct = true
 	}
-	service.KeepsAddresses = keepsAddresses(spec, d, service.Named)
+	if swarmspec.ResolvesToReplica(spec) {
+		// Proxies have the replica's address, so it must lead to a successor that has another.
+		service.Distinct = false
+	}
+	service.KeepsAddresses = keepsAddresses(spec, d, *service)
 }
 
 // keepsAddresses reports whether each replica passes its addresses on to its next task, because peers may know it by
-// them. Such an address leads to a task that is still starting, so other clients must have the virtual IP. Redis
-// turns them away by itself while it loads.
-func keepsAddresses(spec *api.ServiceSpec, d traits.Description, named bool) bool {
+// them.
+func keepsAddresses(spec *api.ServiceSpec, d traits.Description, service network.Service) bool {
 	if d.Lifetime.IsJob() || !d.Pinned() || !d.Stores() {
 		return false
 	}
@@ -44,8 +46,9 @@ func keepsAddresses(spec *api.ServiceSpec, d traits.Description, named bool) boo
 	if d.Order != traits.StopFirst || rollbackOverlaps {
 		return false
 	}
-	c := spec.Task.GetContainer()
-	return named || software.Of(c.Image, slices.Concat(c.Command, c.Args)).Redis
+	// A kept address leads to a task that is still starting. That must not cost a request that another task would get.
+	othersStandIn := !d.Single && !service.Distinct
+	return !othersStandIn
 }
 
 // inheritAddresses gives a task the addresses that its slot had last. nodeID has its data, or is "" if that is lost.

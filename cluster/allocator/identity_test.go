@@ -9,6 +9,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/healthcheck"
+	"satld/internal/model/facts"
 	"satld/network"
 )
 
@@ -57,19 +59,36 @@ func TestWhichReplicasKeepAddresses(t *testing.T) {
 		"members": {func(s *api.ServiceSpec) {
 			s.GetReplicated().Replicas, s.Task.Placement = 3, &api.Placement{MaxReplicas: 1}
 		}, true},
-		"replicas that share a volume": {func(s *api.ServiceSpec) { s.GetReplicated().Replicas = 3 }, false},
-		"no data":                      {func(s *api.ServiceSpec) { s.Task.GetContainer().Mounts = nil }, false},
-		"a read-only volume":           {func(s *api.ServiceSpec) { s.Task.GetContainer().Mounts[0].ReadOnly = true }, false},
-		"start-first":                  {func(s *api.ServiceSpec) { s.Update = startFirst }, false},
-		"start-first rollbacks":        {func(s *api.ServiceSpec) { s.Rollback = startFirst }, false},
-		"clients without a virtual IP": {func(s *api.ServiceSpec) { s.Annotations.Labels = nil }, false},
-		"the same with Redis":          {func(s *api.ServiceSpec) { s.Annotations.Labels, s.Task.GetContainer().Image = nil, "redis:7" }, true},
+		"replicas that share a volume":     {func(s *api.ServiceSpec) { s.GetReplicated().Replicas = 3 }, false},
+		"no data":                          {func(s *api.ServiceSpec) { s.Task.GetContainer().Mounts = nil }, false},
+		"a read-only volume":               {func(s *api.ServiceSpec) { s.Task.GetContainer().Mounts[0].ReadOnly = true }, false},
+		"start-first":                      {func(s *api.ServiceSpec) { s.Update = startFirst }, false},
+		"start-first rollbacks":            {func(s *api.ServiceSpec) { s.Rollback = startFirst }, false},
+		"one replica without a virtual IP": {func(s *api.ServiceSpec) { s.Annotations.Labels = nil }, true},
+		"members that stand in for each other": {func(s *api.ServiceSpec) {
+			s.Annotations.Labels, s.GetReplicated().Replicas, s.Task.Placement = nil, 3, &api.Placement{MaxReplicas: 1}
+		}, false},
+		"members that do not": {func(s *api.ServiceSpec) {
+			s.Annotations.Labels, s.GetReplicated().Replicas, s.Task.GetContainer().Mounts[0].Source = nil, 3, "data{{.Task.Slot}}"
+		}, true},
 	} {
 		s := database()
 		c.change(&s.Spec)
 		if got := Claimant(s, nil, nil).KeepsAddresses; got != c.keeps {
 			t.Errorf("%s: %t", name, got)
 		}
+	}
+}
+
+func TestAddressFromANameLeadsToTheSuccessor(t *testing.T) {
+	s := database()
+	s.Spec.Annotations.Labels[healthcheck.LabelNotReady] = "true"
+	if !Claimant(s, nil, nil).Distinct {
+		t.Error("a task stands in for another, although clients have the virtual IP")
+	}
+	s.Spec.Annotations.Labels[facts.LabelFilled] = "dns-vip"
+	if Claimant(s, nil, nil).Distinct {
+		t.Error("the address that the name resolves to would end with its task")
 	}
 }
 

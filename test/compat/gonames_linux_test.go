@@ -135,6 +135,9 @@ func withoutFolders(line string) string {
 	return internalFolders.ReplaceAllString(line, "satld/internal/")
 }
 
+// movedTypes are those of deleted internal packages. Other modules could use their fields and methods, but not their names.
+var movedTypes = strings.NewReplacer("satld/internal/software.ID", "satld/traffic.Software")
+
 func TestGoNames(t *testing.T) {
 	t.Parallel()
 	s, err := thisSource()
@@ -146,6 +149,6 @@ func TestGoNames(t *testing.T) {
 		if owner := qualified.FindString(name); owner != name && !has(owner+" type") {
 			return true // the line of the type is reported
 		}
-		return has(withoutAliases(line, platforms))
+		return has(withoutAliases(movedTypes.Replace(line), platforms))
 	})
 }

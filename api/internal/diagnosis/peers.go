@@ -13,7 +13,6 @@ import (
 
 	"satld/api/satl"
 	"satld/healthcheck"
-	"satld/internal/model/software"
 	"satld/internal/model/traits"
 	"satld/swarmspec"
 )
@@ -24,6 +23,9 @@ func (in Input) hiddenFromPeers(all iter.Seq[*api.Service]) bool {
 	spec := &in.Service.Spec
 	_, decided := spec.Annotations.Labels[healthcheck.LabelNotReady]
 	if decided || traits.LifetimeOf(spec).IsJob() || spec.Task.GetContainer() == nil {
+		return false
+	}
+	if swarmspec.ResolvesToReplica(spec) {
 		return false
 	}
 	if len(in.Tasks) == 0 || slices.ContainsFunc(in.Tasks, in.serves) {
@@ -49,11 +51,14 @@ func arePeers(a, b *api.ServiceSpec) bool {
 	if a.Annotations.Labels[swarmspec.LabelStack] != b.Annotations.Labels[swarmspec.LabelStack] {
 		return false
 	}
-	if software.Unnumbered(a.Annotations.Name) == software.Unnumbered(b.Annotations.Name) {
+	if unnumbered(a.Annotations.Name) == unnumbered(b.Annotations.Name) {
 		return true // a file may have the addresses
 	}
 	return connectsTo(a, b) && connectsTo(b, a)
 }
+
+// unnumbered returns a name without the number at its end: "etcd" for etcd-1.
+func unnumbered(name string) string { return strings.TrimRight(name, "0123456789-_") }
 
 // connectsTo reports whether the command or environment of a service has NAME:PORT or tasks.NAME for another.
 func connectsTo(from, to *api.ServiceSpec) bool {

@@ -89,12 +89,15 @@ func TestPlannedStepsWaitForMember(t *testing.T) {
 	}
 }
 
-// deploySentinel starts Redis with the given .env file, and writes to it.
-func deploySentinel(t *testing.T, env string) *cluster {
+// deploySentinel starts Redis with the given .env file, and writes to it. edits are pairs of old and new text for the Compose file.
+func deploySentinel(t *testing.T, env string, edits ...string) *cluster {
 	c := startCluster(t, "cache_redis1", "cache_redis2", "cache_redis3", "cache_sentinel")
 	file, err := os.ReadFile("testdata/sentinel.yaml")
 	must(t, err)
-	harness.WriteFile(t, filepath.Join(c.page.Dir, "compose.yaml"), string(file))
+	harness.WriteFile(t, filepath.Join(c.page.Dir, "compose.yaml"), strings.NewReplacer(edits...).Replace(string(file)))
+	for _, d := range c.Nodes[:members] {
+		d.Docker("tag", "debian:12", "watch:1")
+	}
 	harness.WriteFile(t, filepath.Join(c.page.Dir, ".env"), env)
 	c.page.Shell("satl compose up")
 	c.startLoads(&load{t: t, db: redis{c.startClient("cache_default")}, mayLose: true})
@@ -118,6 +121,19 @@ func TestSentinelThroughMaintenance(t *testing.T) {
 		c.plannedStep("a deploy", func() { c.page.Shell(`sed -i 's/RELEASE: "1"/RELEASE: "2"/' compose.yaml; satl compose up`) })
 		c.drainInTurn()
 		c.rebootInTurn()
+	})
+}
+
+// These sentinels have nothing in common with the servers. They are not restarted, because they would forget the primary.
+func TestSentinelWithoutData(t *testing.T) {
+	requireFull(t)
+	c := deploySentinel(t, "NAMES=", `volumes: ["sentinel:/data"]`, "environment: {}")
+	c.step("a crash of the primary", func() { c.page.Shell("satl kill cache_redis1") })
+	c.step("a deploy", func() { c.page.Shell(`sed -i 's/RELEASE: "1"/RELEASE: "2"/' compose.yaml; satl compose up`) })
+	c.step("a failover", func() {
+		c.page.Shell("satl service scale cache_redis1=0")
+		c.awaitWrites()
+		c.page.Shell("satl service scale cache_redis1=1")
 	})
 }
 

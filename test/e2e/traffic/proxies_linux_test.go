@@ -72,15 +72,19 @@ const (
 	caddyPort
 )
 
+// frontCommand runs nginx under another name, on which nothing may depend.
+const frontCommand = "cp /usr/sbin/ng*x /front && exec /front -e stderr -c /front.conf"
+
 // startNginx starts nginx from the archive of nginxImage.
 func startNginx(f *harness.FrontedSite, archive string) {
 	f.T.Helper()
 	f.Nodes[0].Docker("load", "-q", "-i", archive)
+	f.Nodes[0].Docker("tag", "nginx:e2e", "front:1")
 	text, err := os.ReadFile("testdata/proxies/nginx.conf")
 	must(f.T, err)
 	conf := filepath.Join(f.Nodes[0].Dir, f.Service+".conf")
 	harness.WriteFile(f.T, conf, strings.ReplaceAll(string(text), "web", f.Service))
-	startProxy(f, "nginx", nginxOncePort, nginxResolverPort, bindFile(f, conf, "/etc/nginx/nginx.conf"), "nginx:e2e")
+	startProxy(f, "nginx", nginxOncePort, nginxResolverPort, bindFile(f, conf, "/front.conf"), "front:1", "sh", "-c", frontCommand)
 }
 
 // traefikLabels are the options of a service that Traefik needs: one entry point closes its connections

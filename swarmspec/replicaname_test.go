@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package swarmspec
+
+import (
+	"testing"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/facts"
+)
+
+func TestWhichNamesResolveToTheReplica(t *testing.T) {
+	mount := func(s *api.ServiceSpec) *api.Mount { return &s.Task.GetContainer().Mounts[0] }
+	for title, c := range map[string]struct {
+		change func(*api.ServiceSpec)
+		want   bool
+	}{
+		"a volume":            {func(*api.ServiceSpec) {}, true},
+		"a directory":         {func(s *api.ServiceSpec) { *mount(s) = api.Mount{Type: api.MountTypeBind, Source: "/srv/db"} }, true},
+		"scaled to zero":      {func(s *api.ServiceSpec) { s.GetReplicated().Replicas = 0 }, true},
+		"two replicas":        {func(s *api.ServiceSpec) { s.GetReplicated().Replicas = 2 }, false},
+		"global":              {func(s *api.ServiceSpec) { s.Mode = &api.ServiceSpec_Global{Global: &api.GlobalService{}} }, false},
+		"no data":             {func(s *api.ServiceSpec) { s.Task.GetContainer().Mounts = nil }, false},
+		"a read-only volume":  {func(s *api.ServiceSpec) { mount(s).ReadOnly = true }, false},
+		"the first member":    {func(s *api.ServiceSpec) { mount(s).Source = "data{{.Task.Slot}}" }, false},
+		"start-first":         {func(s *api.ServiceSpec) { s.Update = &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST} }, false},
+		"a chosen virtual IP": {func(s *api.ServiceSpec) { s.Annotations.Labels[facts.LabelFilled] = "eject" }, false},
+	} {
+		for _, image := range []string{"shop", "redis", "nginx"} {
+			container := &api.ContainerSpec{Image: image, Mounts: []api.Mount{{Type: api.MountTypeVolume, Source: "data"}}}
+			s := &api.Service{Spec: api.ServiceSpec{
+				Annotations: api.Annotations{Labels: map[string]string{facts.LabelFilled: "eject,dns-vip"}},
+				Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: 1}},
+				Task:        api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: container}},
+			}}
+			c.change(&s.Spec)
+			if got := ServiceNames(s, nil).ResolvesToReplica; got != c.want {
+				t.Errorf("%s, image %s: %t", title, image, got)
+			}
+		}
+	}
+}
