@@ -14,7 +14,7 @@ import (
 
 // This file has the specification's rules, in its words. judgeStart and judgeRunning put the additions around them.
 
-// MaxLog: "State.Health.Log keeps the last 5 results".
+// MaxLog is the length of the log: "State.Health.Log keeps the last 5 results".
 const MaxLog = 5
 
 func (p *Probe) log(f finding.Finding) {

@@ -108,3 +108,34 @@ func TestDoubtEndsAfterALastCall(t *testing.T) {
 		t.Errorf("during an outage: %+v after %v", p.Standing, actions)
 	}
 }
+
+func TestEffectFollowsTheAction(t *testing.T) {
+	for want, profile := range map[Effect]Profile{
+		Replace:  {},
+		Withdraw: {KeepsRunning: true},
+		Show:     {KeepsRunning: true, KeepsTraffic: true},
+	} {
+		p := play(Rules{Spec: Spec{Retries: 1}, Profile: profile}, Facts{})
+		p.end(Track{}, probe.Result{})
+		if actions := p.end(Track{}, probe.Result{ExitCode: 1}); !has(actions, want, Track{}) || p.Probes[0].Reprieves() {
+			t.Errorf("%+v: a failure gives %v, want %d and no reprieve", profile, actions, want)
+		}
+		if actions := p.end(Track{}, probe.Result{}); !has(actions, Admit, Track{}) || !p.Probes[0].Reprieves() {
+			t.Errorf("%+v: a pass gives %v, want an admission and a reprieve", profile, actions)
+		}
+	}
+}
+
+// A check may still be under way when the task is paused.
+func TestPausedTaskGetsNoLateProbe(t *testing.T) {
+	p := play(Rules{Spec: Spec{Retries: 3}, Profile: Profile{Connects: true}}, Facts{Facts: taskhealth.Facts{OfService: true, Preset: true, Admitted: true}})
+	checks, late, timeout := Track{Role: taskhealth.Checks}, Track{Purpose: Late}, probe.Result{ExitCode: -1, Phase: probe.PhaseRun}
+	p.take(Begin{Role: taskhealth.Checks})
+	p.take(Pause{})
+	if has(p.end(checks, timeout), Try, late) {
+		t.Error("a late probe begins during the pause")
+	}
+	if p.take(Resume{}); !has(p.end(checks, timeout), Try, late) {
+		t.Error("no late probe begins after the pause")
+	}
+}
