@@ -83,6 +83,9 @@ var NginxImage = packagesImage("nginx", "nginx:e2e")
 // PostgresImage returns the path of an archive with PostgreSQL, postgres:17.
 var PostgresImage = packagesImage("postgres", "postgres:17")
 
+// MariaDBImage returns the path of an archive with MariaDB, mariadb:10.
+var MariaDBImage = packagesImage("mariadb", "mariadb:10")
+
 // SiteImage returns the path of an archive with Caddy, Python, gunicorn and psycopg2, caddy:2.
 var SiteImage = packagesImage("site", "caddy:2")
 
