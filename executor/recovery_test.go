@@ -5,11 +5,11 @@ package executor
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/docker/docker/api/types/container"
 	gogotypes "github.com/gogo/protobuf/types"
 
 	"satld/healthcheck"
@@ -27,17 +27,15 @@ type database struct {
 	jail.Runtime
 	name            string
 	from            time.Time
-	listens, stayed bool    // before that time, and after it
-	share           float64 // of a CPU that it uses; negative if that cannot be read
-	reads           bool
-	probes          time.Duration
+	listens, stayed bool  // before that time, and after it
+	after           []int // its processes after that time, beside a new brief one each time; before, they are 1 and 2
+	brief           int
 }
 
 func (d *database) NewProbe(healthcheck.Settings, probe.Target) probe.Probe { return d }
 
 func (d *database) Attempt(context.Context, time.Duration) probe.Result {
 	r := probe.Result{Start: time.Now(), End: time.Now()}
-	d.probes += 100 * time.Millisecond
 	if !r.Start.Before(d.from) {
 		r.ExitCode, r.Phase, r.Output = 1, probe.PhaseExit, d.name+": connection refused"
 	}
@@ -51,15 +49,14 @@ func (d *database) servers() []sockets.Server {
 	return nil
 }
 
-func (d *database) Usage(context.Context, string) (s container.StatsResponse, err error) {
-	if d.share < 0 {
-		return s, fault.NotSupported("not counted")
+func (d *database) Pids(context.Context, string) ([]int, error) {
+	switch d.brief++; {
+	case time.Now().Before(d.from):
+		return []int{1, 2}, nil
+	case d.after == nil:
+		return nil, fault.NotSupported("not listed")
 	}
-	s.CPUStats.CPUUsage.TotalUsage = uint64(d.probes + time.Duration(d.share*float64(time.Since(d.from))))
-	if d.reads {
-		s.BlkioStats.IoServiceBytesRecursive = []container.BlkioStatEntry{{Value: uint64(time.Since(d.from).Seconds())}}
-	}
-	return s, nil
+	return append(slices.Clone(d.after), 100+d.brief), nil
 }
 
 func TestBehaviourDecidesTheTimeToRecover(t *testing.T) {
@@ -68,12 +65,12 @@ func TestBehaviourDecidesTheTimeToRecover(t *testing.T) {
 		database
 		want time.Duration
 	}{
-		"it listens while it recovers":  {database{listens: true, stayed: true}, minutes},
-		"it works without listening":    {database{listens: true, share: 0.005}, minutes},
-		"it waits for a slow disk":      {database{listens: true, reads: true}, minutes},
-		"it has never listened":         {database{}, minutes},
-		"its use of the CPU is unknown": {database{listens: true, share: -1}, minutes},
-		"only its supervisor is left":   {database{listens: true, share: 0.001}, soon},
+		"it listens while it recovers":        {database{listens: true, stayed: true, after: []int{1}}, minutes},
+		"its server was restarted":            {database{listens: true, after: []int{1, 3}}, minutes},
+		"its server has only closed its port": {database{listens: true, after: []int{1, 2}}, minutes},
+		"it has never listened":               {database{after: []int{1}}, minutes},
+		"its processes are unknown":           {database{listens: true}, minutes},
+		"only its supervisor is left":         {database{listens: true, after: []int{1}}, soon},
 	} {
 		for _, name := range []string{"app", "nc", "curl", "wget", "mysqladmin", "mariadb", "redis", "http://db"} {
 			synctest.Test(t, func(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"satld/internal/util/loop"
 )
 
-// vitalsTimeout limits a reading, which delays a probe.
+// vitalsTimeout limits a reading, which delays a probe's result.
 const vitalsTimeout = time.Second
 
 // healthNode is the taskhealth.Node of one run of a container. It states facts, and keeps the judge's conclusions.
@@ -75,22 +75,14 @@ func (n *healthNode) Vitals(ctx context.Context) (v taskhealth.Vitals) {
 		if err != nil {
 			return err
 		}
-		if len(servers) > 0 {
-			v.Listens = taskhealth.Listens
-			return nil
-		}
-		v.Listens = taskhealth.Closed
-		usage, err := n.probes.runtime.Usage(ctx, rec.RuntimeID())
-		v.CPU = time.Duration(usage.CPUStats.CPUUsage.TotalUsage) //nolint:gosec // centuries fit
-		for _, disk := range usage.BlkioStats.IoServiceBytesRecursive {
-			v.DiskIO += disk.Value
-		}
+		v.Listens = len(servers) > 0
+		v.Processes, err = n.probes.runtime.Pids(ctx, rec.RuntimeID())
 		return err
 	})
 	if err != nil {
-		n.log.with(rec).Debug("cannot tell whether task listens and works", "err", err) // it may have just ended
+		n.log.with(rec).Debug("cannot list ports and processes of task", "err", err) // it may have just ended
+		return taskhealth.Vitals{}
 	}
-	v.At = time.Now()
 	return v
 }
 

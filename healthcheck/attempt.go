@@ -98,9 +98,6 @@ func (m *Monitor) amend(c *watched, now time.Time) {
 // make runs outside the loop. It calls started when the probe runs.
 func (a *attempt) make(ctx context.Context, p probe.Probe, started func()) judge.Ended {
 	c, e := a.on.of, judge.Ended{Track: a.on.Track, Attempt: a.Attempt}
-	if a.Vitals.Before && c.Node != nil {
-		e.Before = c.Node.Vitals(ctx)
-	}
 	if c.Around != nil && a.on.judged() {
 		e.Result = c.Around(ctx, a.Timeout, func() Result { return a.probe(ctx, p, started) })
 	} else {
@@ -111,7 +108,7 @@ func (a *attempt) make(ctx context.Context, p probe.Probe, started func()) judge
 	}
 	failed := !e.Result.Passed()
 	if failed && a.Vitals.AfterFailure || !failed && a.Vitals.AfterPass {
-		e.After = c.Node.Vitals(ctx)
+		e.Vitals = c.Node.Vitals(ctx)
 	}
 	if a.on.Role == taskhealth.Checks || a.on.judged() && failed {
 		e.Seen = c.Node.Observe(ctx, failed)

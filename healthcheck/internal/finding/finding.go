@@ -19,7 +19,7 @@ type Finding struct {
 	Symptom    Symptom
 	Reply      Reply
 	Unrunnable bool // the program of the probe is missing, or cannot be executed
-	Dead       bool // the task has stopped listening, and does no work; only the judge knows that
+	Dead       bool // the task's server has ended, and has no successor; only the judge knows that
 }
 
 // Took returns how long the attempt has lasted.

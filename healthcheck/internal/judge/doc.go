@@ -30,7 +30,7 @@
 //	healthy    a result that a rollout waits for     healthy     Prove           proof.go
 //	withdrawn  ReturnAfter passes in a row           healthy     Admit           running.go
 //	withdrawn  ReplaceAfter failures in a row        condemned   Replace         running.go
-//	withdrawn  errors, or no port and no work        condemned   Replace         recovery.go
+//	withdrawn  errors, or its server is gone         condemned   Replace         recovery.go
 //	condemned  a pass, unless it failed a gate       healthy     Admit           spec
 //	condemned  a failure that is excused             withdrawn   Withdraw        running.go
 //	condemned  its doubt is about to end             condemned   Try (LastCall)  overload.go

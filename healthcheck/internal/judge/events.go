@@ -68,8 +68,7 @@ type (
 		Attempt Attempt
 		Result  probe.Result
 		Seen    taskhealth.Observation
-
-		Before, After taskhealth.Vitals // if the attempt has asked for them
+		Vitals  taskhealth.Vitals // if the attempt has asked for them
 	}
 	// Stuck is a failure of a regular attempt that cannot be killed, and so has not ended.
 	Stuck struct {
@@ -139,4 +138,4 @@ type Attempt struct {
 }
 
 // Readings say when an attempt reads the task's vitals.
-type Readings struct{ Before, AfterPass, AfterFailure bool }
+type Readings struct{ AfterPass, AfterFailure bool }

@@ -3,12 +3,12 @@
 package judge
 
 import (
+	"slices"
 	"time"
 
 	"satld/healthcheck/internal/finding"
 	"satld/healthcheck/probe"
 	"satld/internal/model/taskhealth"
-	"satld/internal/util/loop"
 )
 
 // This file keeps the preset's minutes for tasks that may be starting or recovering.
@@ -18,8 +18,6 @@ import (
 const (
 	// steadyErrors is how long a starting task must answer with errors until it counts as broken.
 	steadyErrors = 30 * time.Second
-	// An idle task uses less than 1/idleShare of a CPU. A supervisor or a loop around sleep(1) stays below that.
-	idleShare = 500
 	// portsInterval is the time between two looks at the ports of a task that passes, until it listens.
 	portsInterval = time.Minute
 )
@@ -37,50 +35,48 @@ func (p *Probe) mayBeRecovering(f finding.Finding) bool {
 	case f.Phase == probe.PhaseSetup:
 		return true // this says nothing about the task
 	}
-	// A command may fail for any reason, so the task's behaviour decides. Some databases listen while they recover, and the others work.
+	// A command may fail for any reason, so the task's behaviour decides. A database that recovers either listens, or has been restarted.
 	return !p.Rules.Connects && !f.Dead
 }
 
-// vitals are what is remembered of a task's behaviour.
+// vitals are what is remembered of a task's ports and processes.
 type vitals struct {
-	listened bool              // while it passed
-	last     taskhealth.Vitals // at the end of an attempt
+	serving []int             // its processes when it passed and listened; nil until then
+	readAt  time.Time         // of the last reading after a pass; zero once it has failed since
+	failing taskhealth.Vitals // at its last result, if that was a failure
 }
 
-// watchesVitals reports whether a rule depends on them. Reading them is not free.
-func (w *Watched) watchesVitals() bool { return w.Rules.Guesses.ReplaceAfter && !w.Rules.Connects }
-
-// vitalsWanted returns when an attempt that begins now must read the task's vitals.
-func (w *Watched) vitalsWanted(now time.Time) (r Readings) {
-	if w.watchesVitals() {
-		r.Before = w.vitals.listened && w.vitals.last.Listens == taskhealth.Closed
-		r.AfterFailure = w.vitals.listened
-		r.AfterPass = !w.vitals.listened && now.Sub(w.vitals.last.At) >= portsInterval
+// vitalsWanted returns when an attempt that begins now must read the task's vitals. That is not free.
+func (w *Watched) vitalsWanted(now time.Time) Readings {
+	if !w.Rules.Guesses.ReplaceAfter || w.Rules.Connects {
+		return Readings{}
 	}
-	return r
+	v := &w.vitals
+	known := v.serving != nil
+	return Readings{AfterFailure: known, AfterPass: v.readAt.IsZero() || !known && now.Sub(v.readAt) >= portsInterval}
 }
 
-// examine reports whether a task that once listened has neither done so nor worked since its last probe. The time of
-// the probes themselves is left out, because their commands count as the task's processes.
-func (w *Watched) examine(e Ended) (dead bool) {
-	v, last := &w.vitals, w.vitals.last
+// examine takes the vitals after a result, and reports whether the task's server is gone: at two failures in a row
+// it has had no port, one of its processes has ended, and no new one has lasted from the first to the second.
+func (v *vitals) examine(e Ended) (dead bool) {
+	before, now := v.failing, e.Vitals
 	if e.Result.Passed() {
-		v.listened = v.listened || e.After.Listens == taskhealth.Listens
-		v.last = taskhealth.Vitals{At: loop.Later(last.At, e.After.At)}
+		v.failing = taskhealth.Vitals{}
+		if e.Attempt.Vitals.AfterPass {
+			v.serving, v.readAt = nil, e.Result.End
+		}
+		if now.Listens {
+			v.serving = now.Processes
+		}
 		return false
 	}
-	if !v.listened {
+	v.failing, v.readAt = now, time.Time{}
+	if before.Listens || now.Listens || len(before.Processes) == 0 || len(now.Processes) == 0 {
 		return false
 	}
-	v.last = e.After
-	closed := last.Listens == taskhealth.Closed && e.Before.Listens == taskhealth.Closed && e.After.Listens == taskhealth.Closed
-	return closed && idle(last, e.Before)
-}
-
-// idle reports whether two readings show that a task has done no work between them.
-func idle(from, to taskhealth.Vitals) bool {
-	measured := from.CPU > 0 && to.CPU >= from.CPU
-	return measured && to.CPU-from.CPU < to.At.Sub(from.At)/idleShare && to.DiskIO == from.DiskIO
+	ended := func(pid int) bool { return !slices.Contains(now.Processes, pid) }
+	succeeds := func(pid int) bool { return slices.Contains(before.Processes, pid) && !slices.Contains(v.serving, pid) }
+	return slices.ContainsFunc(v.serving, ended) && !slices.ContainsFunc(now.Processes, succeeds)
 }
 
 // noteBroken counts the failures in a row that no start or recovery explains.

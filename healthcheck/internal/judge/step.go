@@ -179,7 +179,7 @@ func (s *step) ended(e Ended) {
 	case e.Track.Purpose == LastCall:
 		s.lastCallEnded(f)
 	default:
-		f.Dead = s.Probes[role].examine(e)
+		f.Dead = s.Probes[role].vitals.examine(e)
 		s.judge(role, s.weigh(role, e.Attempt, f, e.Seen))
 		s.schedule(role)
 	}

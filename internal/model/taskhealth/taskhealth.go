@@ -6,7 +6,6 @@ package taskhealth
 
 import (
 	"context"
-	"time"
 
 	"satld/internal/model/condition"
 )
@@ -28,7 +27,7 @@ type Node interface {
 	Facts() Facts
 	// Observe is called after a probe that has failed, and after each check.
 	Observe(ctx context.Context, failed bool) Observation
-	// Vitals returns what the task does now.
+	// Vitals returns what the task runs now.
 	Vitals(ctx context.Context) Vitals
 
 	// Report is called when the standing has changed.
@@ -55,23 +54,11 @@ type Observation struct {
 	Overloaded  bool // its traffic is that of an overloaded task
 }
 
-// Vitals are what a task does at a moment. The zero value knows nothing.
+// Vitals are what a task runs at a moment. They are unknown if there are no processes.
 type Vitals struct {
-	At      time.Time
-	Listens Listening
-	CPU     time.Duration // what all its processes have used so far; 0 if that is not known
-	DiskIO  uint64        // a count that grows when they read or write a disk, if the system has one
+	Listens   bool  // on a TCP port, even if only on its loopback
+	Processes []int // their IDs
 }
-
-// Listening says whether a task has a TCP port open, even if only on its loopback.
-type Listening int
-
-// The values.
-const (
-	MayListen Listening = iota
-	Listens
-	Closed
-)
 
 // Standing is what a task's results say beside its verdicts.
 type Standing struct {
