@@ -97,7 +97,7 @@ func (m *Monitor) amend(c *watched, now time.Time) {
 
 // make runs outside the loop. It calls started when the probe runs.
 func (a *attempt) make(ctx context.Context, p probe.Probe, started func()) judge.Ended {
-	c, e := a.on.of, judge.Ended{Track: a.on.Track, Attempt: a.Attempt}
+	c, e := a.on.of, judge.Ended{Track: a.on.Track, Attempt: a.Attempt, Argv: a.on.of.Settings.Argv}
 	if c.Around != nil && a.on.judged() {
 		e.Result = c.Around(ctx, a.Timeout, func() Result { return a.probe(ctx, p, started) })
 	} else {

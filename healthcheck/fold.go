@@ -16,7 +16,7 @@ import (
 func Fold(h Health, s Settings, started time.Time, r Result) Health {
 	p := h.probe(s, started)
 	h.Evidence = h.Evidence.with(r)
-	return h.with(p.Judge(finding.Of(r), p.Required))
+	return h.with(p.Judge(finding.OfCommand(r, s.Argv), p.Required))
 }
 
 // Expire returns the health of a container that has reached its start limit after a failed probe.

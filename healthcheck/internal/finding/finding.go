@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"satld/healthcheck/probe"
+	"satld/internal/host/program"
 	"satld/internal/model/probeoutput"
 )
 
@@ -104,6 +105,15 @@ func Of(r probe.Result) Finding {
 	f.Unrunnable = notExecuted && !probeoutput.LacksResources(r.Output)
 	if r.Outcome == probe.NotServing {
 		f.Reply = Unavailable // only now, because it is no sign of load
+	}
+	return f
+}
+
+// OfCommand is Of for a probe with a command, which may hide a missing program behind "|| exit 1". argv may be nil.
+func OfCommand(r probe.Result, argv []string) Finding {
+	f := Of(r)
+	if r.Phase == probe.PhaseExit && !f.Unrunnable {
+		f.Unrunnable = program.Failure{Argv: argv, ExitCode: r.ExitCode, Output: r.Output}.NotFound() != ""
 	}
 	return f
 }

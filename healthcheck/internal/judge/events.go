@@ -67,6 +67,7 @@ type (
 		Track   Track
 		Attempt Attempt
 		Result  probe.Result
+		Argv    []string // of a command, to classify its result
 		Seen    taskhealth.Observation
 		Vitals  taskhealth.Vitals // if the attempt has asked for them
 	}

@@ -170,7 +170,7 @@ func (s *step) expire(role taskhealth.Role) {
 }
 
 func (s *step) ended(e Ended) {
-	role, f := e.Track.Role, finding.Of(e.Result)
+	role, f := e.Track.Role, finding.OfCommand(e.Result, e.Argv)
 	switch {
 	case role == taskhealth.Checks:
 		s.checked(e.Attempt, f, e.Seen)
