@@ -5,6 +5,7 @@ package healthcheck
 import (
 	"context"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,6 +57,11 @@ func withData(t *testing.T, command string, guesses guess.Set) Settings {
 	return p.Settings
 }
 
+// otherNames gives each program and user the name of another kind.
+var otherNames = strings.NewReplacer(
+	"curl", "mysqladmin", "wget", "pg_isready", "pg_isready", "curl", "redis-cli", "wget", "Redis", "MariaDB", "mysqladmin", "fetch", "-U nc", "-U app", "ture", "nc",
+)
+
 func TestMinutesAreForRecovery(t *testing.T) {
 	const dockers, limit = 90 * sec, 905 * sec // from the start
 	const soon, minutes = 65 * sec, 355 * sec  // if it fails after a minute
@@ -95,11 +101,14 @@ func TestMinutesAreForRecovery(t *testing.T) {
 			dataGuesses:                    {c.atStart, c.later},
 			{Times: true, Tightened: true}: {limit, minutes}, // the user has set the same values
 		} {
-			s := withData(t, c.command, guesses)
-			atStart, _ := playOut(s, failsBetween(0, durations.Forever, c.failure), time.Hour)
-			later, _ := playOut(s, failsBetween(time.Minute, durations.Forever, c.failure), time.Hour)
-			if got := [2]time.Duration{atStart.replaced, later.replaced}; got != want {
-				t.Errorf("%q, %q, %+v: replaced after %v, want %v", c.command, c.failure.Outcome+c.failure.Output, guesses, got, want)
+			for _, names := range []*strings.Replacer{strings.NewReplacer(), otherNames} {
+				s, failure := withData(t, names.Replace(c.command), guesses), c.failure
+				failure.Output = names.Replace(failure.Output)
+				atStart, _ := playOut(s, failsBetween(0, durations.Forever, failure), time.Hour)
+				later, _ := playOut(s, failsBetween(time.Minute, durations.Forever, failure), time.Hour)
+				if got := [2]time.Duration{atStart.replaced, later.replaced}; got != want {
+					t.Errorf("%q, %q, %+v: replaced after %v, want %v", s.Argv, failure.Outcome+failure.Output, guesses, got, want)
+				}
 			}
 		}
 	}
