@@ -97,6 +97,7 @@ type portsProbe struct {
 	*run
 	sockets sockets.Ports // nil if they cannot be read, or need not be
 	ports   outlier.Ports
+	lost    uint16 // as in the record
 }
 
 func (r *run) newPortsProbe(rec Record) *portsProbe {
@@ -109,6 +110,9 @@ func (r *run) newPortsProbe(rec Record) *portsProbe {
 		if port.Proto == "tcp" {
 			p.ports.Published = append(p.ports.Published, port.Target)
 		}
+	}
+	if rec.LostPort != 0 {
+		p.lost, p.ports.Expected = rec.LostPort, []uint16{rec.LostPort}
 	}
 	if ports, err := r.probes.sampler.Ports(rec.RuntimeID()); err != nil {
 		r.log.with(rec).Warn("cannot watch the listening sockets of task: only its probe can eject it", "err", err)
@@ -129,7 +133,14 @@ func (p *portsProbe) Attempt(context.Context, time.Duration) probe.Result {
 	if err != nil {
 		p.log.with(p.c.record()).Debug("cannot list ports of task", "err", err) // it may have just ended
 		r.ExitCode, r.Phase = -1, probe.PhaseSetup
-	} else if port := p.ports.Missing(listening, p.lastPass(), r.Start); port != 0 {
+		return r
+	}
+	port := p.ports.Missing(listening, p.lastPass(), r.Start)
+	if port != p.lost {
+		p.lost = port
+		p.records.updateAsync(p.c, func(rec *Record) { rec.LostPort = port })
+	}
+	if port != 0 {
 		r.ExitCode, r.Phase, r.Output = 1, probe.PhaseConnect, fmt.Sprintf("it no longer listens on port %d", port)
 	}
 	return r

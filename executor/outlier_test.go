@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/moby/swarmkit/v2/api"
+
 	"satld/healthcheck"
 	"satld/internal/host/sockets"
 	"satld/traffic"
@@ -103,5 +105,43 @@ func TestEjectionWithCommandProbe(t *testing.T) {
 			t.Fatal(err)
 		}
 		expect(time.Now().Add(2*time.Second), "")
+	})
+}
+
+// New checks have never seen the port open.
+func TestClosedPortIsRemembered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		closed, reopened := time.Now().Add(time.Minute), time.Now().Add(time.Hour)
+		b := newBench(t, func(b *bench) {
+			b.nets = &fakeNetworks{j: b.j, sockets: func() (s sockets.Sample, _ error) {
+				if now := time.Now(); now.Before(closed) || now.After(reopened) {
+					s.Listeners = []netip.AddrPort{netip.AddrPortFrom(netip.Addr{}, 80)}
+				}
+				return s, nil
+			}}
+		})
+		defer b.close()
+		expect := func(when string, at time.Time, failing bool) {
+			t.Helper()
+			time.Sleep(time.Until(at) + 5*time.Second)
+			if got := b.traffic.backend(taskContainerID("task1")).Failing; got != failing {
+				t.Errorf("%s: failing is %t", when, got)
+			}
+		}
+		task, c := running(t, b, nil, map[string]string{healthcheck.LabelEject: "true"})
+		expect("after the port has closed", closed, true)
+
+		unlabelled := task.Copy()
+		unlabelled.ServiceAnnotations.Labels = nil
+		for _, version := range []*api.Task{unlabelled, task} {
+			if err := c.Update(t.Context(), version); err != nil {
+				t.Fatal(err)
+			}
+			expect("after a change of the label", time.Now(), version == task)
+		}
+		b.close()
+		b.open()
+		expect("after a restart", time.Now(), true)
+		expect("after the port has opened", reopened, false)
 	})
 }

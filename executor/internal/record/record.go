@@ -113,6 +113,7 @@ type Record struct {
 	Outage      condition.Outage   `json:",omitzero"`  // that excuses its failures; an ended run keeps its last one
 	Failing     string             `json:",omitempty"` // why it should be ejected before a verdict: see SetFailing
 	InPenalty   bool               `json:",omitempty"` // it passes the checks again, and is only Failing until its penalty time ends
+	LostPort    uint16             `json:",omitempty"` // the checks miss it; later ones could not know that it was open
 	Load        condition.Load     `json:",omitempty"` // without the preset, only Calm or Stalled
 	Overload    condition.Overload `json:",omitempty"`
 	App         condition.App      `json:",omitzero"`
@@ -180,7 +181,7 @@ func (r *Record) EndRun() {
 	r.InUse, r.HandedOver, r.FailingProbes, r.Unconfirmed = false, false, 0, 0
 	r.OOMKilled, r.NodeShort, r.SnapshotOf, r.CommandAt = false, false, nil, time.Time{}
 	r.Live, r.Ready, r.Outage, r.Failing = Verdict{}, Verdict{}, condition.Outage{}, ""
-	r.InPenalty, r.App = false, condition.App{}
+	r.InPenalty, r.LostPort, r.App = false, 0, condition.App{}
 	r.KeepsFailing, r.Pinned, r.Load, r.Overload = false, false, condition.Calm, condition.NoOverload
 	r.Signal, r.SignalAt, r.Closed, r.NoListener = 0, time.Time{}, nil, false
 	r.Redirect, r.OOMKills, r.FileLimit, r.Defect, r.Space, r.Starved = 0, 0, 0, nil, nil, false
