@@ -9,6 +9,7 @@ import (
 
 	"satld/healthcheck/internal/finding"
 	"satld/healthcheck/internal/words"
+	"satld/healthcheck/probe"
 	"satld/internal/util/loop"
 )
 
@@ -18,7 +19,7 @@ import (
 const MaxLog = 5
 
 func (p *Probe) log(f finding.Finding) {
-	p.Log = append(slices.Clip(p.Log[max(0, len(p.Log)-MaxLog+1):]), f.Result)
+	p.Log = slices.Concat(p.Log[max(0, len(p.Log)-MaxLog+1):], []probe.Result{f.Result})
 }
 
 // interval: "The first probe runs one interval after the container starts, never at t = 0", and "while the container
