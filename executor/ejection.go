@@ -106,11 +106,7 @@ func (r *run) newPortsProbe(rec Record) *portsProbe {
 	if rec.Host || slices.ContainsFunc(rec.Probing().All(), connects) {
 		return p
 	}
-	for _, port := range rec.Ports {
-		if port.Proto == "tcp" {
-			p.ports.Published = append(p.ports.Published, port.Target)
-		}
-	}
+	p.ports.Published = publishedTCP(rec)
 	if rec.LostPort != 0 {
 		p.lost, p.ports.Expected = rec.LostPort, []uint16{rec.LostPort}
 	}

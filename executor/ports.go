@@ -80,3 +80,23 @@ func (p *probes) servers(ctx context.Context, rec Record, udp bool) ([]sockets.S
 	all, err := optional[serverLister](p.networks).Servers(ctx, rec.RuntimeID(), udp)
 	return slices.DeleteFunc(all, func(s sockets.Server) bool { return s.Addr.Addr() == resolver.Addr }), err
 }
+
+// listening returns the TCP ports on which others can reach a container. Unlike servers, it starts no process on FreeBSD.
+func (p *probes) listening(rec Record) ([]uint16, error) {
+	ports, err := p.sampler.Ports(rec.RuntimeID())
+	if err != nil {
+		return nil, err
+	}
+	listening, err := ports.Listening(nil)
+	return listening, errors.Join(err, ports.Close())
+}
+
+// publishedTCP returns the targets of a container's published TCP ports.
+func publishedTCP(rec Record) (targets []uint16) {
+	for _, port := range rec.Ports {
+		if port.Proto == "tcp" {
+			targets = append(targets, port.Target)
+		}
+	}
+	return targets
+}

@@ -86,6 +86,19 @@ func (n *healthNode) Vitals(ctx context.Context) (v taskhealth.Vitals) {
 	return v
 }
 
+// Ports implements taskhealth.Node.
+func (n *healthNode) Ports(context.Context) taskhealth.Ports {
+	rec := n.c.record()
+	if rec.Host { // its sockets cannot be told from the host's
+		return taskhealth.Ports{}
+	}
+	listening, err := n.probes.listening(rec)
+	if err != nil {
+		n.log.with(rec).Debug("cannot list ports of task", "err", err) // it may have just ended
+	}
+	return taskhealth.Ports{Listening: listening, Published: publishedTCP(rec)}
+}
+
 // Report implements taskhealth.Node.
 func (n *healthNode) Report(s taskhealth.Standing) {
 	n.mu.Lock()

@@ -98,6 +98,10 @@ func (m *Monitor) amend(c *watched, now time.Time) {
 // make runs outside the loop. It calls started when the probe runs.
 func (a *attempt) make(ctx context.Context, p probe.Probe, started func()) judge.Ended {
 	c, e := a.on.of, judge.Ended{Track: a.on.Track, Attempt: a.Attempt, Argv: a.on.of.Settings.Argv}
+	if a.on.Purpose == judge.Look {
+		e.Ports = c.Node.Ports(ctx)
+		return e
+	}
 	if c.Around != nil && a.on.judged() {
 		e.Result = c.Around(ctx, a.Timeout, func() Result { return a.probe(ctx, p, started) })
 	} else {
@@ -162,7 +166,7 @@ func (m *Monitor) finish(e ended, now time.Time) {
 	case a.abandoned:
 	case a.stuck:
 		m.step(t.of, judge.Skipped{Track: t.Track}, now)
-	case t.judged():
+	case e.event.Counts():
 		m.stepResult(t.of, e.event, e.event.Result, now)
 	default:
 		m.step(t.of, e.event, now)

@@ -46,7 +46,7 @@ func defaultsTable() [][]string {
 		{"Timeout", human(DefaultTimeout), fmt.Sprintf("%s, or min(%s, interval) if you set the interval", human(PublishedTimeout), human(DefaultTimeout)), "a probe that outlives this is a failure"},
 		{"Retries", fmt.Sprint(DefaultRetries), fmt.Sprint(PublishedRetries), "failures in a row that make it unhealthy"},
 		{"StartPeriod", human(DefaultStartPeriod), "unchanged", "from the start of the main process: failures before the first pass are not counted"},
-		{"StartInterval", fmt.Sprintf("min(interval, %s)", human(MaxStartInterval)), "unchanged", "the wait until the first pass"},
+		{"StartInterval", fmt.Sprintf("min(interval, %s)", human(MaxStartInterval)), "unchanged", "the wait until the first pass. If it is unset, the preset adds [early probes](preset.md#early-probes)"},
 	}
 }
 

@@ -74,6 +74,7 @@ func (s Settings) rules() judge.Rules {
 			First: s.First, FixedRate: s.FixedRate, StartByPeriod: s.StartByPeriod, StartLimit: s.StartLimit, Gate: s.Profile == Gate,
 			ReplaceAfter: s.ReplaceAfter, ReturnAfter: s.ReturnAfter, KeepsRunning: s.Action != Replace, KeepsTraffic: s.Action == None,
 			Readiness: s.Readiness, Connects: s.Kind.Connects(),
+			FixedStart: s.ownStartInterval || s.First != 0 || s.Profile != Docker,
 		},
 		Preset: judge.Preset{Guesses: s.guesses, Docker: s.docker},
 	}

@@ -160,7 +160,7 @@ func TestLabels(t *testing.T) {
 			&container.HealthConfig{Interval: 10 * sec, Timeout: 2 * sec, Retries: 4, StartPeriod: 9 * sec, StartInterval: sec, Test: []string{}},
 			Settings{Kind: HTTP, Path: "/h?a=%20b", Port: 8080, Pass: codes("200,204,300-302"),
 				Header:   []probe.Header{{Name: "Host", Value: "example.com"}, {Name: "X-Key", Value: "a=b"}},
-				Interval: 10 * sec, Timeout: 2 * sec, Retries: 4, StartPeriod: 9 * sec, StartInterval: sec}},
+				Interval: 10 * sec, Timeout: 2 * sec, Retries: 4, StartPeriod: 9 * sec, StartInterval: sec, ownStartInterval: true}},
 		{"http=/ http.port=1 http.pass=200 http.header.A=", nil, Settings{Kind: HTTP, Path: "/", Port: 1, Pass: codes("200"),
 			Header: []probe.Header{{Name: "A", Value: ""}}, Interval: 30 * sec, Timeout: 30 * sec, Retries: 3, StartInterval: 5 * sec}},
 		{"tcp=5432 unroute-after=4 replace-after=10m first=2m start-limit=300", &container.HealthConfig{Interval: 7 * sec, Test: []string{""}},

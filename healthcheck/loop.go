@@ -104,7 +104,7 @@ func (m *Monitor) schedule(t *track, a judge.Action, now time.Time) (skipped boo
 	case running != nil:
 		return true
 	default:
-		t.lane = m.laneFor(c.task.watches[c.task.state.Attempt(t.Track, now).With].Settings.Kind)
+		t.lane = m.laneFor(t, now)
 		t.lane.add(t)
 		next, dueSince = t.due, t.due
 	}

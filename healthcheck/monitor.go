@@ -59,9 +59,11 @@ type Monitor struct {
 	tasks         map[taskhealth.Node]*task
 }
 
-// laneFor returns the lane for a kind of probe.
-func (m *Monitor) laneFor(k Kind) *lane {
-	if k == Exec {
+// laneFor returns the lane for the next attempt of a track.
+func (m *Monitor) laneFor(t *track, now time.Time) *lane {
+	task := t.of.task
+	kind := task.watches[task.state.Attempt(t.Track, now).With].Settings.Kind
+	if kind == Exec && t.Purpose != judge.Look {
 		return m.execs
 	}
 	return m.lights

@@ -20,6 +20,7 @@ type presetNode struct{ ejected atomic.Bool }
 func (*presetNode) Recorded() (s taskhealth.Standing, e taskhealth.Ejection) { return s, e }
 func (*presetNode) Observe(context.Context, bool) (o taskhealth.Observation) { return o }
 func (*presetNode) Vitals(context.Context) (v taskhealth.Vitals)             { return v }
+func (*presetNode) Ports(context.Context) (p taskhealth.Ports)               { return p }
 func (*presetNode) Report(taskhealth.Standing)                               {}
 func (n *presetNode) Eject(e taskhealth.Ejection)                            { n.ejected.Store(e.Failing != "") }
 

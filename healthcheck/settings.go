@@ -48,8 +48,9 @@ type Settings struct {
 
 	StartByPeriod bool // StartInterval applies only during StartPeriod
 
-	guesses guess.Set
-	docker  judge.DockerTimes
+	guesses          guess.Set
+	docker           judge.DockerTimes
+	ownStartInterval bool // the user has set it
 }
 
 // AtOnce is the Settings.First of a container that is probed without a wait.
@@ -149,6 +150,7 @@ func (spec Spec) resolve() (s Settings, ok bool, warnings []string, err error) {
 		s.startAsDocker(hc)
 	}
 	s.guesses, s.docker = spec.Guesses, spec.dockerTimes(s, l)
+	s.ownStartInterval = hc.StartInterval != 0
 	return s, true, warnings, nil
 }
 

@@ -116,7 +116,7 @@ func (row timingsRow) test(t *testing.T) {
 	if row.Refused == "" {
 		n := row.Effect
 		want = docker(n.Interval, n.Timeout, n.Retries, n.StartPeriod, n.StartInterval)
-		want.Argv = []string{"x"}
+		want.Argv, want.ownStartInterval = []string{"x"}, row.Given.StartInterval != 0
 	}
 	got, _, _, err := resolve(row.Given.healthcheck("CMD", "x"), nil)
 	checkRefused(t, err, row.Refused)

@@ -52,7 +52,7 @@ type track struct {
 	place       // in Monitor.scheduled
 }
 
-// judged reports whether its results count toward a verdict. Only such attempts show in the health and the metrics.
+// judged reports whether all its results count toward a verdict. Only such attempts show in the health's schedule.
 func (t *track) judged() bool { return t.Purpose == judge.Regular && t.Role != taskhealth.Checks }
 
 // newWatched returns a watch without results. nth counts the adopted ones.

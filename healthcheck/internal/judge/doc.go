@@ -11,6 +11,8 @@
 //	any        Due                                   the same    Try             spec
 //	any        Pause or End                          the same    Abandon         step.go
 //	starting   a pass                                healthy     Admit           spec
+//	starting   a look finds a listener               starting    Try (Early)     early.go
+//	starting   a failure of that probe               starting                    early.go
 //	starting   a failure in the start period         starting                    spec
 //	starting   Retries failures in a row             condemned   Replace         spec
 //	starting   a failure that Docker would allow     starting                    dockertimes.go

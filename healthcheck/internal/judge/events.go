@@ -17,6 +17,8 @@ const (
 	Regular  Purpose = iota
 	Late             // it follows a timeout, and waits much longer, beside the regular ones
 	LastCall         // see load.LastCall
+	Look             // it runs no probe, and reads the ports of a starting task
+	Early            // it follows a look that has found a listener
 
 	Purposes // their number
 )
@@ -70,6 +72,7 @@ type (
 		Argv    []string // of a command, to classify its result
 		Seen    taskhealth.Observation
 		Vitals  taskhealth.Vitals // if the attempt has asked for them
+		Ports   taskhealth.Ports  // of a Look, which has no Result
 	}
 	// Stuck is a failure of a regular attempt that cannot be killed, and so has not ended.
 	Stuck struct {
@@ -79,6 +82,14 @@ type (
 	// Skipped means that an attempt has no result: an earlier one still ran, or it was stuck itself.
 	Skipped struct{ Track Track }
 )
+
+// Counts reports whether the result counts toward the verdict of a probe.
+func (e Ended) Counts() bool {
+	if e.Track.Purpose == Early {
+		return e.Result.Passed()
+	}
+	return e.Track.Purpose == Regular && e.Track.Role != taskhealth.Checks
+}
 
 func (Begin) event()      {}
 func (End) event()        {}

@@ -43,6 +43,7 @@ type Profile struct {
 	KeepsRunning  bool // the actions unroute and none
 	KeepsTraffic  bool // the action none
 	Readiness     bool
+	FixedStart    bool // the user has chosen when a starting task is probed
 	Connects      bool // the probe opens a connection to the task
 }
 

@@ -30,6 +30,7 @@ type Watched struct {
 
 	active, paused bool
 	due            time.Time // of the next regular attempt
+	early          early
 	vitals         vitals
 	gauge          load.Gauge
 	late, lastCall bool // these attempts are under way
@@ -116,6 +117,7 @@ func (s *step) begin(e Begin) {
 			Probe: e.Probe, active: true, due: e.First,
 			gauge: load.Gauge{Readiness: rules.Readiness, Timeout: rules.Timeout},
 		}
+		s.planEarly(e.Role)
 	}
 	s.wait(e.Role, Regular, e.First)
 }
@@ -132,6 +134,7 @@ func (s *step) end(role taskhealth.Role) {
 func (s *step) pause(role taskhealth.Role) {
 	w := &s.Probes[role]
 	w.paused, w.late, w.lastCall = true, false, false
+	w.early = early{}
 	s.looking = s.looking && role != taskhealth.Live
 	for purpose := range Purposes {
 		s.do(Abandon, role, purpose)
@@ -145,17 +148,26 @@ func (s *step) resume(role taskhealth.Role) {
 	}
 }
 
-// due starts an attempt. But a start that has reached its limit is judged without one, unless a required service may excuse it.
 func (s *step) due(t Track) {
 	switch {
 	case t.Role == taskhealth.Checks:
 		s.checkDue()
 	case t.Purpose == LastCall:
 		s.looking = false // spare takes the next look
-	case s.Probes[t.Role].atBound() && s.facts.Required == Requirements{}:
-		s.expire(t.Role)
+	case t.Purpose == Look:
+		s.do(Try, t.Role, Look)
 	default:
-		s.do(Try, t.Role, Regular)
+		s.regularDue(t.Role)
+	}
+}
+
+// regularDue starts a probe. But a start that has reached its limit is judged without one, unless a required service may excuse it.
+func (s *step) regularDue(role taskhealth.Role) {
+	s.abandonEarly(role)
+	if s.Probes[role].atBound() && s.facts.Required == (Requirements{}) {
+		s.expire(role)
+	} else {
+		s.do(Try, role, Regular)
 	}
 }
 
@@ -178,6 +190,10 @@ func (s *step) ended(e Ended) {
 		s.lateEnded(role, f)
 	case e.Track.Purpose == LastCall:
 		s.lastCallEnded(f)
+	case e.Track.Purpose == Look:
+		s.looked(role, e.Ports)
+	case !e.Counts():
+		s.retryEarly(role)
 	default:
 		f.Dead = s.Probes[role].vitals.examine(e)
 		s.judge(role, s.weigh(role, e.Attempt, f, e.Seen))
@@ -193,6 +209,8 @@ func (s *step) skipped(t Track) {
 		s.Probes[t.Role].late = false
 	case t.Purpose == LastCall:
 		s.Probes[t.Role].lastCall = false
+	case t.Purpose == Look, t.Purpose == Early:
+		s.retryEarly(t.Role)
 	default:
 		s.schedule(t.Role)
 	}
@@ -238,5 +256,6 @@ func (s *step) schedule(role taskhealth.Role) {
 	if bound := w.Start.Bound; bound.After(s.now) && bound.Before(w.due) {
 		w.due = bound
 	}
+	s.planEarly(role)
 	s.wait(role, Regular, w.due)
 }

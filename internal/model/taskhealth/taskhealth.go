@@ -29,6 +29,8 @@ type Node interface {
 	Observe(ctx context.Context, failed bool) Observation
 	// Vitals returns what the task runs now.
 	Vitals(ctx context.Context) Vitals
+	// Ports returns where the task listens now. It is cheap enough to be called many times a second.
+	Ports(ctx context.Context) Ports
 
 	// Report is called when the standing has changed.
 	Report(Standing)
@@ -58,6 +60,12 @@ type Observation struct {
 type Vitals struct {
 	Listens   bool  // on a TCP port, even if only on its loopback
 	Processes []int // their IDs
+}
+
+// Ports are the TCP ports of a task.
+type Ports struct {
+	Listening []uint16 // on which others can reach it, so not those of its loopback; none if that is unknown
+	Published []uint16 // the targets of its published ports
 }
 
 // Standing is what a task's results say beside its verdicts.

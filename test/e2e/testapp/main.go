@@ -41,7 +41,7 @@ func main() {
 	probe := flag.String("probe", "", "GET this URL and exit with 0 if its status is 200")
 	flag.DurationVar(&http.DefaultClient.Timeout, "timeout", 0, "time limit of -probe")
 	lookup := flag.String("lookup", "", "print the addresses of this name and exit")
-	socket := flag.String("socket", "", "send the request of -probe to this unix socket")
+	socket := flag.String("socket", "", "listen on this unix socket instead, or send the request of -probe to it")
 	root := flag.String("root", "", "serve the files of this directory instead")
 	master := flag.String("puppet", "", "do only what the test behind this unix socket says")
 	grpc := flag.Bool("grpc", false, "also serve a method of gRPC that answers like /work")
@@ -141,7 +141,11 @@ func main() {
 	if *udp != "" {
 		go echo(*udp, host)
 	}
-	l, err := net.Listen("tcp", *addr)
+	network := "tcp"
+	if *socket != "" {
+		network, *addr = "unix", *socket
+	}
+	l, err := net.Listen(network, *addr)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -134,8 +134,24 @@ func (f fakeNetworks) Servers(_ context.Context, id string, _ bool) (all []socke
 	return all, err
 }
 
-// Ports is not needed, because all tasks have an HTTP probe.
-func (fakeNetworks) Ports(string) (sockets.Ports, error) { return nil, errors.ErrUnsupported }
+func (f fakeNetworks) Ports(id string) (sockets.Ports, error) { return fakePorts{f.d.m, id}, nil }
+
+// fakePorts tells when a process listens.
+type fakePorts struct {
+	m  *machine
+	id string
+}
+
+func (f fakePorts) Listening([]uint16) (ports []uint16, _ error) {
+	f.m.w.locked(func() {
+		if p := f.m.processes[f.id]; p != nil && p.listening() {
+			ports = []uint16{operator.ListenPort(p.revision)}
+		}
+	})
+	return ports, nil
+}
+
+func (fakePorts) Close() error { return nil }
 
 func (f fakeNetworks) subnets() (all []redirect.Subnet) {
 	for _, n := range f.List() {
