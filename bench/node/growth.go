@@ -27,6 +27,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
+	"satld/bench/internal/namespace"
 	"satld/bench/internal/profile"
 	"satld/internal/util/loop"
 )
@@ -264,7 +265,7 @@ func (g *growth) query(ctx context.Context) error {
 		return err
 	}
 	client := new(dns.Client)
-	conn, err := inNamespace(fmt.Sprintf("/proc/%d/ns/net", asker.State.Pid), func() (*dns.Conn, error) { return client.Dial("127.0.0.11:53") })
+	conn, err := namespace.Open(fmt.Sprintf("/proc/%d/ns/net", asker.State.Pid), func() (*dns.Conn, error) { return client.Dial("127.0.0.11:53") })
 	if err != nil {
 		return err
 	}

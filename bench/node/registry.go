@@ -21,6 +21,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"satld/bench/internal/namespace"
 )
 
 // memoryRegistry is a registry in this process, on loopback.
@@ -30,11 +32,11 @@ type memoryRegistry struct {
 }
 
 // newRegistry starts a registry in the network namespace of that name, or in this process's own.
-func newRegistry(namespace string) (*memoryRegistry, error) {
-	if namespace != "" {
-		namespace = "/run/netns/" + namespace
+func newRegistry(netns string) (*memoryRegistry, error) {
+	if netns != "" {
+		netns = "/run/netns/" + netns
 	}
-	l, err := inNamespace(namespace, func() (net.Listener, error) { return net.Listen("tcp4", "127.0.0.1:0") })
+	l, err := namespace.Open(netns, func() (net.Listener, error) { return net.Listen("tcp4", "127.0.0.1:0") })
 	if err != nil {
 		return nil, err
 	}

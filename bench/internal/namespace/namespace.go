@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package main
+// Package namespace opens sockets in other network namespaces.
+package namespace
 
 import (
 	"errors"
@@ -11,8 +12,8 @@ import (
 	"satld/internal/util/loop"
 )
 
-// inNamespace opens a socket in the network namespace at a path, or in this process's own if that is "".
-func inNamespace[T any](path string, open func() (T, error)) (socket T, err error) {
+// Open opens a socket in the network namespace at a path, or in this process's own if that is "".
+func Open[T any](path string, open func() (T, error)) (socket T, err error) {
 	if path == "" {
 		return open()
 	}
