@@ -39,6 +39,8 @@ type Config struct {
 	Prepare func(get func(path string) (body string, err error)) error
 	// Failed, if it is set, is called for each failure while the run continues.
 	Failed func()
+	// Ended, if it is set, is called with the outcome of each request while the run continues.
+	Ended func(begun time.Time, body string, err error)
 }
 
 // Failure is a request that did not get a complete answer with status 200.
@@ -136,6 +138,9 @@ func Run(ctx context.Context, cfg Config) Report {
 			took := time.Since(at)
 			mu.Lock()
 			defer mu.Unlock()
+			if cfg.Ended != nil {
+				cfg.Ended(at, body, err)
+			}
 			if err != nil {
 				report.Failures = append(report.Failures, Failure{at, from, err})
 				if cfg.Failed != nil {

@@ -8,6 +8,7 @@
 //	GET /health  503 if /tmp/bad exists, else 200
 //	GET /ready   the status of /work
 //	GET /pin     the container's hostname, and closes the connection unless that is ?to=HOST
+//	GET /release the value of -release
 //	GET /bad     creates /tmp/bad
 //	GET /client/ the container's hostname, the client's address, and what the client dialled
 //	GET /slow    answers after 5 s, or after ?for=20s
@@ -46,6 +47,7 @@ func main() {
 	master := flag.String("puppet", "", "do only what the test behind this unix socket says")
 	grpc := flag.Bool("grpc", false, "also serve a method of gRPC that answers like /work")
 	witness := flag.String("witness", "", "run the arguments as a command that stays connected to this unix socket")
+	release := flag.String("release", "", "the answer to /release")
 	flag.Parse()
 	if *witness != "" {
 		log.Fatal(witnessed(*witness, flag.Args()))
@@ -93,6 +95,7 @@ func main() {
 		log.Fatal(server.ListenAndServe())
 	}
 	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, host) })
+	http.HandleFunc("/release", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, *release) })
 	http.HandleFunc("/client/", func(w http.ResponseWriter, r *http.Request) {
 		client, _, err := net.SplitHostPort(r.RemoteAddr)
 		if err != nil {
