@@ -173,6 +173,8 @@ type Problem struct {
 	Required  *Required `json:",omitempty"` // for the kind "required"
 	// Job is the job that holds the service back. Console and LastWords are then those of its failed task.
 	Job string `json:",omitempty"`
+	// OtherPorts are the first few ports on which the task listens instead, for the kind "published-port".
+	OtherPorts []uint16 `json:",omitempty"`
 	// Tentative means that it may be no more than a slow start. The service can still be down, after a minute without a serving task.
 	Tentative bool `json:",omitempty"`
 

@@ -2677,6 +2677,10 @@ components:
         Node:
           type: string
           description: hostname
+        OtherPorts:
+          type: array
+          description: OtherPorts are the first few ports on which the task listens instead, for the kind "published-port".
+          items: {type: integer}
         Required:
           $ref: '#/components/schemas/Required'
           description: for the kind "required"

@@ -171,9 +171,8 @@ func (o *observer) judge(ctx context.Context, v view, it *deploys.Item, status s
 		}
 		s.Seen.Before = &before
 	}
-	if i := slices.IndexFunc(status.Services, func(d satl.Diagnosis) bool { return d.ID == svc.ID }); i >= 0 {
-		s.Seen.Diagnosis = &status.Services[i]
-		s.Problem = cmp.Or(progress.ProblemSince(status.Services[i], it.Written), s.Problem)
+	if s.Seen.Diagnose(status); s.Seen.Diagnosis != nil {
+		s.Problem = cmp.Or(progress.ProblemSince(*s.Seen.Diagnosis, it.Written), s.Problem)
 	}
 	if err := s.Judge(func(upToDate bool) ([]swarm.Task, error) { return o.Services.TasksOf(ctx, svc.ID, upToDate) }); err != nil {
 		return err

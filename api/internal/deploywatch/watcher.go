@@ -25,7 +25,7 @@ import (
 const (
 	shortestPause = 100 * time.Millisecond
 	longestPause  = 5 * time.Second
-	pauseShare    = 20
+	pauseShare    = 100
 )
 
 // lookLimit bounds one look, which may ask other nodes.

@@ -74,6 +74,7 @@ func closedPort(r *condition.Ports) *satl.Problem {
 	case first.Bound != condition.Nowhere:
 	case len(r.Instead) > 0:
 		p.Cause += "; the task listens on " + portList(r.Instead)
+		p.OtherPorts = r.Instead
 		p.Advice = fmt.Sprintf("Make the port that the application listens on the target of port %d, or let it listen on %d.", first.Published, first.Target)
 	default:
 		p.Advice = fmt.Sprintf("Let the application listen on %d, or remove the port. If it opens the port late, give the service a probe of that port.", first.Target)

@@ -44,8 +44,9 @@ func (s *Service) Meets(c depends.Condition) bool {
 
 // Judge adds the tasks to Seen, and renews the outcome. list returns all tasks of the service, or those that are up to date.
 func (s *Service) Judge(list func(upToDate bool) ([]swarm.Task, error)) (err error) {
-	state := UpdateOf(&s.Seen.Service).State
-	mayBeRefused := s.Seen.Service.JobStatus != nil || state == swarm.UpdateStateRollbackCompleted
+	update := UpdateOf(&s.Seen.Service)
+	state, trigger := update.State, rolloutstate.Parse(string(update.State), update.Message).Trigger
+	mayBeRefused := s.Seen.Service.JobStatus != nil || state == swarm.UpdateStateRollbackCompleted && trigger == rolloutstate.Automatic
 	s.Seen.Tasks, err = list(!mayBeRefused)
 	switch {
 	case errdefs.IsConflict(err) && state == swarm.UpdateStateRollbackStarted: // it has just ended
@@ -123,8 +124,12 @@ func (s Sight) Stuck() bool {
 	if s.Waited < Patience || s.Diagnosis == nil || Firewalled(*s.Diagnosis) {
 		return false
 	}
-	firstTry := slices.ContainsFunc(s.Tasks, comesUp) && !slices.ContainsFunc(s.Tasks, failed) // a slow start counts as down too
-	return s.Diagnosis.State.Broken() && !s.Waits() && !firstTry
+	return s.Diagnosis.State.Broken() && !s.Waits() && !s.firstTry() // a slow start counts as down too
+}
+
+// firstTry reports whether a task comes up, and none has failed.
+func (s Sight) firstTry() bool {
+	return slices.ContainsFunc(s.Tasks, comesUp) && !slices.ContainsFunc(s.Tasks, failed)
 }
 
 // comesUp reports whether a node is about to start a task, or probes it for the first time.

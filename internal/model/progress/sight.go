@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package progress judges how far the services of a deploy have come. The leader acts on that, and the client shows it.
+// Package progress judges how far the services of a deploy have come, also if that is a single `service update`. The leader
+// acts on that, and the client shows it.
 //
 // Rules: docs/reference/compose.md.
 package progress
@@ -25,7 +26,8 @@ const defaultMonitor = 5 * time.Second
 // closed port much earlier, but without a probe nothing tells a wrong port from a slow start.
 const portWait = 10 * time.Minute
 
-// DrainLimit is how long a rollback keeps added services for the stopping tasks that may use them. Those of a lost node never end.
+// DrainLimit is how long a scale-down waits for its stopping tasks, and a rollback keeps added services that such tasks
+// may use. Those of a lost node never end.
 const DrainLimit = time.Minute
 
 // Patience is how long a service may show what is normal during a start, or is left of its earlier version.
@@ -36,8 +38,14 @@ type Outcome struct {
 	Result satl.DeployResult
 	Text   string
 	Steady bool // all tasks serve, though perhaps not for long enough
+	Held   bool // it is not written until a dependency is ready
 	Whole  bool // the text is the whole cause of a failure, whatever problem the service has
 	Raw    bool // the text is an error of the daemon, which a diagnosis says better
+}
+
+// Removed returns the outcome of a service that was removed during the wait.
+func Removed() Outcome {
+	return Outcome{Result: satl.ResultFailed, Text: "it was removed", Whole: true}
 }
 
 // Sight is what a deploy sees of one of its services.
@@ -51,6 +59,13 @@ type Sight struct {
 	SteadyFor time.Duration   // how long all outcomes have been steady
 	ToEnd     bool            // it must complete
 	Restores  bool            // the deploy is a rollback itself
+}
+
+// Diagnose takes the service's diagnosis from a status, if that has one.
+func (s *Sight) Diagnose(status satl.Status) {
+	if i := slices.IndexFunc(status.Services, func(d satl.Diagnosis) bool { return d.ID == s.Service.ID }); i >= 0 {
+		s.Diagnosis, s.Now = &status.Services[i], status.At
+	}
 }
 
 // UpdateOf returns the status of a service's update, or an empty one. s may be nil.
@@ -129,11 +144,30 @@ func (s Sight) judge() Outcome {
 		progress.Text += ", waiting for a published port to open"
 		return progress
 	}
+	if s.stopsSurplus(desired) {
+		progress.Text += ", stopping the others"
+		return progress
+	}
 	mustEnd := s.ToEnd && desired > 0
 	if progress.Steady = n == desired && !mustEnd && s.serves(); progress.Steady && s.proven(running) {
 		return Outcome{Result: satl.ResultServing, Text: count(n, desired), Steady: true}
 	}
 	return progress
+}
+
+// stopsSurplus reports whether tasks still run that a scale-down removes. A script may copy their volume next.
+func (s Sight) stopsSurplus(desired uint64) bool {
+	if s.Service.Spec.Mode.Replicated == nil || s.Before == nil || s.Waited >= DrainLimit {
+		return false
+	}
+	slots := map[int]bool{}
+	for _, t := range s.Tasks {
+		runs := t.Status.State == swarm.TaskStateRunning || t.Status.State == swarm.TaskStateStarting
+		if runs && t.DesiredState != swarm.TaskStateShutdown {
+			slots[t.Slot] = true
+		}
+	}
+	return uint64(len(slots)) > desired
 }
 
 // startedWithin reports whether any of the running tasks has run for less than d.
@@ -161,8 +195,9 @@ func (s Sight) hasExited() bool {
 func (s Sight) keepsCompleting() bool {
 	const several = 3
 	runs := map[int]int{}
-	for _, t := range s.Tasks {
-		if t.Status.State == swarm.TaskStateComplete && t.Status.Timestamp.After(s.Now.Add(-s.Waited)) && t.Slot > 0 {
+	tasks, _ := s.Slots()
+	for _, t := range tasks {
+		if t.Status.State == swarm.TaskStateComplete && t.Status.Timestamp.After(s.Now.Add(-s.Waited)) {
 			if runs[t.Slot]++; runs[t.Slot] == several {
 				return true
 			}
@@ -226,8 +261,16 @@ func (s Sight) proven(running []swarm.Task) bool {
 	if len(running) == 0 {
 		return s.Service.Spec.Mode.Global == nil // its tasks may not exist yet
 	}
+	update := UpdateOf(&s.Service)
+	completed := timeOf(update.CompletedAt)
+	// A rollout that ignores failures may end before the successor of a failed task runs.
+	flawless := update.CompletedAt != nil && !slices.ContainsFunc(s.Tasks, func(t swarm.Task) bool {
+		return failed(t) && !t.Status.Timestamp.Before(timeOf(update.StartedAt))
+	})
 	return !slices.ContainsFunc(running, func(t swarm.Task) bool {
-		return t.Status.Timestamp.After(timeOf(UpdateOf(&s.Service).CompletedAt)) && t.Status.Timestamp.Add(monitor).After(s.Now)
+		// The time of its status does not tell alone, because each report of its node renews that.
+		accepted := !t.Status.Timestamp.After(completed) || flawless && !t.CreatedAt.After(completed)
+		return !accepted && t.Status.Timestamp.Add(monitor).After(s.Now)
 	})
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package converge
+package progress
 
 import (
 	"strings"
@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/swarm"
-
-	"satld/internal/model/progress"
 )
 
 func TestCompleted(t *testing.T) {
@@ -29,7 +27,7 @@ func TestCompleted(t *testing.T) {
 		"failed, then well":    {[]swarm.Task{task(1, "complete"), task(2, "failed"), task(2, "complete")}, true},
 		"failed, then pending": {[]swarm.Task{task(1, "complete"), task(2, "failed"), task(2, "pending")}, false},
 	} {
-		if got := progress.Completed(tc.tasks, &two); got != tc.want {
+		if got := Completed(tc.tasks, &two); got != tc.want {
 			t.Errorf("%s: %t", name, got)
 		}
 	}
@@ -67,7 +65,7 @@ func TestExhausted(t *testing.T) {
 		"never restarted, one starts":                 {[]swarm.Task{task(1, "starting", ""), task(2, "failed", ended)}, 0, ""},
 		"filled again":                                {[]swarm.Task{task(1, "running", ""), task(2, "running", ""), gone}, 0, ""},
 	} {
-		if slot, why := progress.Exhausted(tc.tasks, &two, strings.HasPrefix(name, "never restarted")); slot != tc.slot || why != tc.why {
+		if slot, why := Exhausted(tc.tasks, &two, strings.HasPrefix(name, "never restarted")); slot != tc.slot || why != tc.why {
 			t.Errorf("%s: slot %d, %q", name, slot, why)
 		}
 	}

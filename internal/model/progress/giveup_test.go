@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package progress
+
+import (
+	"testing"
+	"time"
+
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/api/satl"
+)
+
+// second returns a time of a deploy that began at second 0.
+func second(n int) time.Time { return time.Unix(1e6+int64(n), 0) }
+
+// downAt returns a new service that is down at a second, and whose tasks have failed at others. Its next task starts.
+func downAt(now int, kind satl.ProblemKind, failures ...int) *Service {
+	s := &Service{Outcome: Outcome{Result: satl.ResultPending}}
+	s.Seen = Sight{Now: second(now), Waited: second(now).Sub(second(0))}
+	s.Seen.Diagnosis = &satl.Diagnosis{State: satl.Down, Since: second(0), Problem: &satl.Problem{Kind: kind}}
+	for _, at := range failures {
+		s.Seen.Tasks = append(s.Seen.Tasks, swarm.Task{Slot: 1, Status: swarm.TaskStatus{State: "failed", Timestamp: second(at)}})
+	}
+	s.Seen.Tasks = append(s.Seen.Tasks, swarm.Task{Slot: 1, Status: swarm.TaskStatus{State: "starting"}})
+	return s
+}
+
+// servingSince returns a service that has succeeded.
+func servingSince(at int, probe ...string) *Service {
+	task := swarm.Task{Status: swarm.TaskStatus{State: "running", Timestamp: second(at)}}
+	task.Spec.ContainerSpec = &swarm.ContainerSpec{Healthcheck: &container.HealthConfig{Test: probe}}
+	return &Service{Outcome: Outcome{Result: satl.ResultServing}, Seen: Sight{Tasks: []swarm.Task{task}}}
+}
+
+func TestGiveUpOnOneService(t *testing.T) {
+	tentative := func(s *Sight) { s.Diagnosis.Problem.Tentative = true }
+	degraded := func(s *Sight) { s.Diagnosis.State = satl.Degraded }
+	job := func(attempts uint64) func(*Sight) {
+		return func(s *Sight) {
+			s.Service.JobStatus, s.Service.Spec.TaskTemplate.RestartPolicy = &swarm.JobStatus{}, &swarm.RestartPolicy{MaxAttempts: &attempts}
+		}
+	}
+	onTwoNodes := func(s *Sight) { s.Service.Spec.Mode.Global, s.Tasks[0].NodeID = &swarm.GlobalService{}, "other" }
+	for name, c := range map[string]struct {
+		service *Service
+		edit    func(*Sight)
+		want    bool
+	}{
+		"a missing variable":                  {downAt(11, satl.Exits, 1, 6, 11), nil, true},
+		"a wrong command":                     {downAt(11, satl.StartFails, 1, 6, 11), nil, true},
+		"a wrong image":                       {downAt(11, satl.ImageMissing, 1, 6, 11), nil, true},
+		"one late crash":                      {downAt(40, satl.Exits, 30), nil, false},
+		"two early crashes, and a slow start": {downAt(200, satl.Exits, 1, 6), nil, false},
+		"crashes before the deploy":           {downAt(20, satl.Exits, -20, -10, 15), nil, false},
+		"one crash on each node":              {downAt(20, satl.Exits, 15, 15), onTwoNodes, false},
+		"one replica keeps crashing":          {downAt(11, satl.Exits, 1, 6, 11), degraded, true},
+		"a wrong probe path":                  {downAt(90, satl.ProbeFails, 90), nil, true},
+		"a slow start":                        {downAt(290, satl.ProbeFails), tentative, false},
+		"spared after its start limit":        {downAt(301, satl.ProbeFails), nil, true},
+		"the probed port may open later":      {downAt(80, satl.ProbePort), nil, false},
+		"the probed port has not opened":      {downAt(90, satl.ProbePort, 90), nil, true},
+		"a wrong published port":              {downAt(60, satl.PortClosed), func(s *Sight) { s.Diagnosis.Problem.OtherPorts = []uint16{80} }, true},
+		"no port is open yet":                 {downAt(75, satl.PortClosed), nil, false},
+		"a wrong constraint":                  {downAt(10, satl.Constraint), nil, true},
+		"a stopping task holds its port":      {downAt(30, satl.Placement), nil, false},
+		"no room for some replicas":           {downAt(60, satl.Placement), degraded, true},
+		"overloaded, but serving":             {downAt(600, satl.Overloaded), degraded, false},
+		"a rollout decides":                   {downAt(11, satl.Exits, 1, 6, 11), func(s *Sight) { s.Diagnosis.Rollout = &satl.Rollout{State: "updating"} }, false},
+		"a job is retried without end":        {downAt(11, satl.Exits, 1, 6, 11), job(0), true},
+		"a job has attempts left":             {downAt(11, satl.Exits, 1, 6, 11), job(5), false},
+		"an older daemon":                     {downAt(11, satl.Exits, 1, 6, 11), func(s *Sight) { s.Diagnosis = nil }, false},
+	} {
+		if c.edit != nil {
+			c.edit(&c.service.Seen)
+		}
+		if got := GiveUp([]*Service{c.service}, nil); got != c.want || c.service.Pending() == c.want {
+			t.Errorf("%s: gives up: %t, with %+v", name, got, c.service.Outcome)
+		}
+	}
+}
+
+func TestGiveUpWaitsForOthers(t *testing.T) {
+	starting := downAt(100, satl.ProbeFails)
+	starting.Seen.Diagnosis.Problem.Tentative = true
+	held := &Service{Outcome: Outcome{Result: satl.ResultPending, Held: true}}
+	for name, c := range map[string]struct {
+		other  *Service
+		needed []satl.Diagnosis
+		want   bool
+	}{
+		"another one starts":            {other: starting},
+		"it has just become ready":      {other: servingSince(50, "CMD", "true")},
+		"it has been ready for long":    {other: servingSince(20, "CMD", "true"), want: true},
+		"it may be slow, with no probe": {other: servingSince(0)},
+		"it has run for long":           {other: servingSince(-3600), want: true},
+		"it is broken too":              {other: downAt(100, satl.Exits, 50, 100), want: true},
+		"it waits for the broken one":   {other: downAt(100, satl.Waiting), want: true},
+		"it is not written yet":         {other: held, want: true},
+		"one outside starts":            {other: held, needed: []satl.Diagnosis{{State: satl.Updating}}},
+		"one outside recovers":          {other: held, needed: []satl.Diagnosis{*starting.Seen.Diagnosis}},
+		"one outside has just started":  {other: held, needed: []satl.Diagnosis{{State: satl.Healthy, Since: second(50)}}},
+		"one outside is broken":         {other: held, needed: []satl.Diagnosis{{State: satl.Down, Problem: &satl.Problem{}}}, want: true},
+	} {
+		web := downAt(100, satl.Exits, 10, 40, 100)
+		if got := GiveUp([]*Service{web, c.other}, c.needed); got != c.want || web.Pending() == c.want || !held.Pending() {
+			t.Errorf("%s: gives up: %t, with %+v", name, got, web.Outcome)
+		}
+	}
+}
