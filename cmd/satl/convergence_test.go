@@ -3,35 +3,137 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/api/satl"
 	"satld/cmd/satl/internal/connection"
 	"satld/cmd/satl/internal/daemontest"
+	"satld/internal/model/crontab"
+	"satld/internal/model/reason"
 )
 
-// The wait for a service with an exhausted slot ends with status 1 and the reason.
-func TestWaitForExhaustedService(t *testing.T) {
-	t.Parallel()
-	const task = `{"ID":"t1","ServiceID":"s1","Slot":1,"DesiredState":"shutdown","Status":{"State":"failed","Err":"task: non-zero exit (3) (restart budget exhausted: 1 attempt)"}}`
-	d := daemontest.Start(t, func(w http.ResponseWriter, r *http.Request) {
-		switch path := daemontest.Versioned.ReplaceAllString(r.URL.Path, ""); {
-		case path == "/services/create":
-			w.WriteHeader(http.StatusCreated)
+// scene is what a daemon says about the service web in one poll.
+type scene struct {
+	update  *swarm.UpdateStatus
+	tasks   []swarm.Task
+	problem *satl.Problem // it is down with that
+	run     uint64        // makes it a cron job
+	refusal int           // the status of the response
+}
+
+func (s scene) service() swarm.Service {
+	web := swarm.Service{ID: "s1", UpdateStatus: s.update}
+	web.Spec.Name, web.Spec.TaskTemplate.ContainerSpec = "web", &swarm.ContainerSpec{Image: "app"}
+	web.Spec.UpdateConfig = &swarm.UpdateConfig{Monitor: time.Hour}
+	if s.run == 0 {
+		web.Spec.Mode.Replicated = &swarm.ReplicatedService{Replicas: new(uint64(1))}
+		return web
+	}
+	web.Spec.Mode.ReplicatedJob, web.Spec.Labels = &swarm.ReplicatedJob{}, map[string]string{crontab.Label: "@daily"}
+	web.JobStatus = &swarm.JobStatus{JobIteration: swarm.Version{Index: s.run}}
+	return web
+}
+
+// play starts a daemon that shows the first scene until a write, then the next in each poll, and then stays at the last.
+func play(t *testing.T, diagnoses bool, scenes ...scene) *daemontest.Daemon {
+	var mu sync.Mutex
+	written := false
+	return daemontest.Start(t, func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		path, reply := daemontest.Versioned.ReplaceAllString(r.URL.Path, ""), json.NewEncoder(w)
+		inspects := r.Method == http.MethodGet && strings.HasPrefix(path, "/services/")
+		if inspects && written && len(scenes) > 1 {
+			scenes = scenes[1:]
+		}
+		switch now := scenes[0]; {
+		case r.Method == http.MethodPost:
+			written = true
 			fmt.Fprint(w, `{"ID":"s1"}`)
-		case strings.HasPrefix(path, "/services/"):
-			fmt.Fprint(w, `{"ID":"s1","Spec":{"Name":"web","TaskTemplate":{"ContainerSpec":{}},"Mode":{"Replicated":{"Replicas":1}}}}`)
+		case now.refusal != 0:
+			w.WriteHeader(now.refusal)
+			fmt.Fprint(w, `{"message":"context deadline exceeded"}`)
+		case inspects:
+			_ = reply.Encode(now.service())
 		case path == "/tasks":
-			fmt.Fprint(w, "["+task+"]")
+			_ = reply.Encode(now.tasks)
+		case path == "/satl/v1/status" && diagnoses:
+			d := satl.Diagnosis{ID: "s1", Name: "web", State: satl.Healthy, Problem: now.problem}
+			if now.problem != nil {
+				d.State = satl.Down
+			}
+			_ = reply.Encode(daemontest.StatusOf(0, d))
 		default:
-			fmt.Fprint(w, "[]")
+			w.WriteHeader(http.StatusNotFound)
+			fmt.Fprint(w, `{"message":"page not found"}`)
 		}
 	})
-	_, stderr, code := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, "service", "create", "-q", "--no-resolve-image", "--wait-timeout", "20s", "--name", "web", "x")
-	const want = "service web does not converge: slot 1: task: non-zero exit (3) (restart budget exhausted: 1 attempt)"
-	if code != 1 || !strings.Contains(stderr, want) {
-		t.Errorf("exit %d: %s", code, stderr)
+}
+
+func TestServiceCommandsWait(t *testing.T) {
+	t.Parallel()
+	now := daemontest.Now
+	task := func(state swarm.TaskState, desired swarm.TaskState, at time.Duration, err string) swarm.Task {
+		status := swarm.TaskStatus{State: state, Timestamp: now.Add(at), Err: err}
+		return swarm.Task{Meta: swarm.Meta{CreatedAt: now.Add(at)}, Slot: 1, DesiredState: desired, Status: status, JobIteration: &swarm.Version{Index: 2}}
+	}
+	rollout := func(state swarm.UpdateState, message string) scene {
+		update := &swarm.UpdateStatus{State: state, Message: message, StartedAt: &now}
+		if strings.HasSuffix(string(state), "completed") {
+			update.CompletedAt = &now
+		}
+		return scene{update: update, tasks: []swarm.Task{task("running", "running", 0, "")}}
+	}
+	updating, completed := rollout("updating", "update in progress"), rollout("completed", "update completed")
+	updating.tasks[0].Status.Timestamp = now.Add(-2 * time.Hour) // longer than its monitor time
+	undone, restored := rollout("rollback_completed", reason.RolledBack.String()+"due to failure"), rollout("rollback_completed", "rollback completed")
+	crash := &satl.Problem{Kind: satl.Exits, Cause: "crashes with exit code 3"}
+	crashing := scene{problem: crash, tasks: []swarm.Task{task("failed", "shutdown", time.Hour, "exit 3"), task("failed", "shutdown", 2*time.Hour, "exit 3")}}
+	const spent = "task: non-zero exit (3) (restart budget exhausted: 1 attempt)"
+	exhausted := scene{tasks: []swarm.Task{task("failed", "shutdown", time.Hour, spent)}}
+	const create, update = "create --no-resolve-image --name web", "update --no-resolve-image --force web"
+	for name, c := range map[string]struct {
+		line           string
+		scenes         []scene
+		code           int
+		stdout, stderr string // all of the first, and a part of the second
+		diagnosed      bool   // an older daemon gives no such result
+	}{
+		"completed":                  {line: update + " -q", scenes: []scene{{}, updating, completed}, stdout: "web\n"},
+		"with progress":              {line: update, scenes: []scene{{}, completed}, stdout: "web\nweb: serving: 1/1 tasks\nverify: Service web converged\n"},
+		"detached":                   {line: update + " -d", scenes: []scene{{}, undone}, stdout: "web\n"},
+		"passes, and is rolled back": {line: update + " -q", scenes: []scene{{}, updating, updating, undone}, code: 1, stdout: "web\n", stderr: "service web was rolled back"},
+		"paused":                     {line: update + " -q", scenes: []scene{{}, rollout("paused", "update paused due to x")}, code: 1, stdout: "web\n", stderr: "update paused due to x"},
+		"held":                       {line: update + " -q", scenes: []scene{{}, rollout("paused", reason.CanariesHeld.String())}, stdout: "web\n", stderr: "service web: "},
+		"a failed poll":              {line: update + " -q", scenes: []scene{{}, updating, {refusal: 503}, completed}, stdout: "web\n", stderr: "will retry"},
+		"removed":                    {line: update + " -q", scenes: []scene{{}, {refusal: 404}}, code: 1, stdout: "web\n", stderr: "it was removed"},
+		"a rollback between polls":   {line: "rollback -q web", scenes: []scene{completed, restored}, stdout: "web\n"},
+		"update --rollback":          {line: "update --rollback -q web", scenes: []scene{completed, restored}, stdout: "web\n"},
+		"promoted":                   {line: "promote -q web", scenes: []scene{updating, updating, completed}, stdout: "web\n"},
+		"scaled":                     {line: "scale web=1", scenes: []scene{completed}, stdout: "web scaled to 1\nweb: serving: 1/1 tasks\nverify: Service web converged\n"},
+		"no restart is left":         {line: create + " -q app", scenes: []scene{exhausted}, code: 1, stdout: "s1\n", stderr: "service web does not converge: " + spent},
+		"down":                       {line: create + " -q app", scenes: []scene{crashing}, code: 1, stdout: "s1\n", stderr: "it is down; it stays deployed, see: satl status web\nweb: " + crash.Cause, diagnosed: true},
+		"down, with time to wait":    {line: create + " -q --wait-timeout 10m app", scenes: []scene{crashing, crashing, crashing, completed}, stdout: "s1\n"},
+		"a cron job is run":          {line: update + " -q", scenes: []scene{{run: 1}, {run: 2}, {run: 2, tasks: exhausted.tasks}}, code: 1, stdout: "web\n", stderr: spent},
+		"a cron job is not run":      {line: update + " -q", scenes: []scene{{run: 2, tasks: exhausted.tasks}}, stdout: "web\n"},
+	} {
+		for _, diagnoses := range []bool{true, false} {
+			if c.diagnosed && !diagnoses {
+				continue
+			}
+			d := play(t, diagnoses, c.scenes...)
+			stdout, stderr, code := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, strings.Fields("service "+c.line)...)
+			if code != c.code || stdout != c.stdout || !strings.Contains(stderr, c.stderr) {
+				t.Errorf("%s, with diagnoses %t: exit %d\n%s%s", name, diagnoses, code, stdout, stderr)
+			}
+		}
 	}
 }

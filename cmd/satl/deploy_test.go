@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/docker/docker/api/types/swarm"
 
@@ -91,4 +92,14 @@ func TestOnlyAChosenUpdateOrderIsSent(t *testing.T) {
 			t.Errorf("%s: %s", flag, got)
 		}
 	}
+}
+
+func TestDeployEndsWhenItsServiceStaysDown(t *testing.T) {
+	inShop(t)
+	answers := crashingShop()
+	crash := swarm.Task{Slot: 1, Status: swarm.TaskStatus{State: "failed", Timestamp: daemontest.Now.Add(time.Hour)}}
+	answers["GET /tasks"] = []swarm.Task{crash, crash}
+	d, _ := daemontest.Answering(t, answers)
+	expect(t, d, 1, []string{"shop_web  failed     it is down: crashes with exit code 3\n"}, []string{"the deploy has failed"}, "compose", "up")
+	expect(t, d, 1, []string{"shop_web  timed out"}, []string{"has not succeeded within 1s"}, "compose", "up", "--wait-timeout", "1s")
 }

@@ -13,19 +13,14 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/output"
 	"satld/cmd/satl/internal/statuspage"
 	"satld/internal/model/progress"
 )
 
-const (
-	// FailurePoll is the pause between two polls for failures.
-	FailurePoll = 500 * time.Millisecond
-	// patience is how long a command waits before it mentions what is normal during a start: probes that
-	// do not pass yet, and the wait for another service.
-	patience = progress.Patience
-)
+// patience is how long a command waits before it mentions what is normal during a start: probes that
+// do not pass yet, and the wait for another service.
+const patience = progress.Patience
 
 // Failures follows the diagnoses of the services that a command waits for.
 type Failures struct {
@@ -41,21 +36,8 @@ func NewFailures(docker command.Cli) *Failures {
 	return &Failures{docker: docker, began: time.Now(), printed: map[[2]string]bool{}, causes: map[string]string{}, Problems: map[string]*satl.Problem{}}
 }
 
-// News returns the causes that it has not returned before, with their evidence and advice.
-func (f *Failures) News(ctx context.Context, services []Changed) string {
-	var ids []string
-	for _, s := range services {
-		ids = append(ids, s.ID)
-	}
-	status, err := apiclient.FetchStatus(ctx, f.docker, apiclient.WatchTimeout, ids)
-	if err != nil { // an older daemon has no diagnoses, and the wait itself reports one that is gone
-		return ""
-	}
-	return f.NewsOf(ctx, status)
-}
-
-// NewsOf is like News, for the services of a status that has just been read.
-func (f *Failures) NewsOf(ctx context.Context, status satl.Status) string {
+// News returns the causes in a fresh status that it has not returned before, with their evidence and advice.
+func (f *Failures) News(ctx context.Context, status satl.Status) string {
 	waited := time.Since(f.began)
 	began := status.At.Add(-waited) // on the daemon's clock
 	var text strings.Builder
@@ -116,6 +98,6 @@ func (f *Failures) concerns(ctx context.Context, serviceID string, p *satl.Probl
 	if err == nil && task.CreatedAt.After(began) {
 		return true
 	}
-	current, err := CurrentTasks(ctx, f.docker.Client(), serviceID)
+	current, err := tasksOf(ctx, f.docker.Client(), serviceID, true)
 	return err == nil && slices.ContainsFunc(current, func(t swarm.Task) bool { return t.ID == p.TaskID })
 }

@@ -43,20 +43,20 @@ func TestFailuresOfThisCommand(t *testing.T) {
 		tc.d.ID, tc.d.Name = "s1", "web"
 		old := swarm.Task{Meta: swarm.Meta{CreatedAt: before}}
 		d, _ := daemontest.Answering(t, map[string]any{
-			"GET /satl/v1/status": daemontest.StatusOf(0, tc.d), "GET /tasks": []swarm.Task{{ID: "current"}},
+			"GET /tasks":     []swarm.Task{{ID: "current"}},
 			"GET /tasks/new": swarm.Task{Meta: swarm.Meta{CreatedAt: since}}, "GET /tasks/outdated": old, "GET /tasks/current": old,
 		})
 		api, err := client.NewClientWithOpts(client.WithHost("unix://" + d.Socket))
 		if err != nil {
 			t.Fatal(err)
 		}
-		f, services := NewFailures(fakeCli{api: api}), []Changed{{ID: "s1"}}
+		f, status := NewFailures(fakeCli{api: api}), daemontest.StatusOf(0, tc.d)
 		f.began = f.began.Add(-tc.waited)
-		got := f.News(t.Context(), services)
+		got := f.News(t.Context(), status)
 		if tc.want == "" && got != "" || tc.want != "" && (!strings.HasPrefix(got, "service web "+tc.want) || !strings.Contains(got, "the advice") || f.causes["s1"] != "web: the cause") {
 			t.Errorf("%s: got %q and %q, want %q", name, got, f.causes, tc.want)
 		}
-		if again := f.News(t.Context(), services); again != "" {
+		if again := f.News(t.Context(), status); again != "" {
 			t.Errorf("%s: repeats %q", name, again)
 		}
 	}
@@ -70,7 +70,7 @@ func TestFailureOfAJobIsPrintedOnce(t *testing.T) {
 	for _, services := range [][]satl.Diagnosis{{job, web}, {web}} {
 		f := NewFailures(fakeCli{})
 		f.began = f.began.Add(-patience)
-		if got := f.NewsOf(t.Context(), satl.Status{Services: services}); strings.Count(got, log[0]) != 1 {
+		if got := f.News(t.Context(), satl.Status{Services: services}); strings.Count(got, log[0]) != 1 {
 			t.Errorf("for %d services: %s", len(services), got)
 		}
 	}

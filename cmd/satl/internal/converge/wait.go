@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package converge waits for changed services to converge, and reports why their tasks fail.
+// Package converge reads and prints the progress of the services that a command has changed, and why their tasks fail.
+// It has no rules: package progress judges them, for the `service` commands as for deploys.
 package converge
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/docker/cli/cli/command"
@@ -16,14 +14,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"satld/cmd/satl/internal/cmdtree"
+	"satld/cmd/satl/internal/output"
 )
 
 // waitCommands wait until a service has converged.
 var waitCommands = []string{"service create", "service update", "service scale", "service rollback", "service promote"}
 
-// AddWaitTimeout adds --wait-timeout to the commands that wait. It also makes them exit
-// with 1 after a timeout, if the update was rolled back, and if a slot has used up its
-// restart budget.
+// AddWaitTimeout makes the commands that wait do so by the rules of deploys, and adds --wait-timeout to them.
 func AddWaitTimeout(root *cobra.Command, docker *command.DockerCli) {
 	for _, path := range waitCommands {
 		c := cmdtree.Find(root, path)
@@ -35,8 +32,7 @@ func AddWaitTimeout(root *cobra.Command, docker *command.DockerCli) {
 	}
 }
 
-// wait runs one of docker's commands that change services, and waits in its place. It ends the wait after
-// the timeout, and when a service can no longer converge, for which docker's progress bar would wait forever.
+// wait runs one of docker's commands that change services, and waits in its place.
 func wait(cmd *cobra.Command, args []string, docker *command.DockerCli, timeout time.Duration, inner func(*cobra.Command, []string) error) error {
 	parent := cmd.Context()
 	ctx := parent
@@ -49,31 +45,25 @@ func wait(cmd *cobra.Command, args []string, docker *command.DockerCli, timeout 
 	if cmdtree.IsSet(cmd, "detach") {
 		return inner(cmd, args)
 	}
-	w := newWaiter(docker, cmdtree.IsSet(cmd, "quiet"))
-	if err := errors.Join(cmd.Flags().Set("detach", "true"), docker.Apply(command.WithAPIClient(w.client))); err != nil {
+	noting := &NotingClient{APIClient: docker.Client(), inspected: map[string]*swarm.Service{}}
+	if err := errors.Join(cmd.Flags().Set("detach", "true"), docker.Apply(command.WithAPIClient(noting))); err != nil {
 		return err
+	}
+	w := waiter{
+		docker: docker, failures: NewFailures(docker), timeout: timeout, quiet: cmdtree.IsSet(cmd, "quiet"),
+		restores: cmd.Name() == "rollback" || cmdtree.IsSet(cmd, "rollback"),
 	}
 	refused := inner(cmd, args) // scale may have changed other services all the same
-	err := w.awaitAll(ctx, func(s Changed) error {
-		if cmdtree.IsSet(cmd, "rollback") || cmd.Name() == "rollback" || cmd.Name() == "create" {
-			return nil
+	w.services = noting.services
+	lost := w.await(ctx)
+	switch {
+	case parent.Err() != nil: // a wait that a signal has ended is no success
+		if len(w.services) > 0 {
+			output.PrintLine(docker.Err(), "The operation continues in the background. See: satl status %s", w.services[0].Name)
 		}
-		return checkRollback(parent, docker, s)
-	})
-	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("service not converged within %s; the operation continues in the background, see: satl status %s", timeout, strings.Join(w.names(), " "))
+		return context.Cause(parent)
+	case lost != nil:
+		return errors.Join(refused, lost)
 	}
-	return cmp.Or(context.Cause(parent), errors.Join(refused, w.explain(err))) // a wait that a signal has ended is no success
-}
-
-// checkRollback returns an error if an update ended in a rollback.
-func checkRollback(ctx context.Context, docker command.Cli, s Changed) error {
-	service, _, err := docker.Client().ServiceInspectWithRaw(ctx, s.ID, swarm.ServiceInspectOptions{})
-	if err != nil {
-		return err
-	}
-	if u := service.UpdateStatus; u != nil && (u.State == swarm.UpdateStateRollbackCompleted || u.State == swarm.UpdateStateRollbackStarted) {
-		return fmt.Errorf("service %s was rolled back: %s", s.Name, u.Message)
-	}
-	return nil
+	return errors.Join(refused, w.conclude())
 }

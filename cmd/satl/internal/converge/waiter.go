@@ -7,150 +7,152 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"sync"
+	"slices"
+	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
-	"github.com/docker/cli/cli/command/service/progress"
-	"github.com/docker/cli/cli/streams"
 	"github.com/docker/docker/api/types/swarm"
-	"github.com/docker/docker/client"
 
-	"satld/cmd/satl/internal/exit"
+	"satld/api/satl"
+	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/output"
-	"satld/internal/util/loop"
+	"satld/internal/model/progress"
 )
 
-// Changed is a service that a command has created or updated.
-type Changed struct {
-	ID   string
-	Name string // or its ID, if the daemon chose the name
-	Ref  string // how docker's progress names it
-}
-
-// waiter is a command.Cli that notes which services a command changes. It then waits for them, and
-// says why their tasks fail.
+// waiter waits for the services that one of the `service` commands has changed.
 type waiter struct {
-	command.Cli
-	client   *NotingClient
+	docker   command.Cli
+	services []*changed
 	failures *Failures
+	timeout  time.Duration // 0 without a limit
 	quiet    bool
+	restores bool // the command is a rollback
 }
 
-func newWaiter(docker command.Cli, quiet bool) waiter {
-	return waiter{docker, &NotingClient{APIClient: docker.Client()}, NewFailures(docker), quiet}
-}
-
-// Client implements command.Cli.
-func (w waiter) Client() client.APIClient { return w.client }
-
-// NotingClient records the services that are created or updated through it.
-type NotingClient struct {
-	client.APIClient
-	Services []Changed
-}
-
-// ServiceCreate implements client.ServiceAPIClient.
-func (c *NotingClient) ServiceCreate(ctx context.Context, spec swarm.ServiceSpec, o swarm.ServiceCreateOptions) (swarm.ServiceCreateResponse, error) {
-	created, err := c.APIClient.ServiceCreate(ctx, spec, o)
-	if err == nil {
-		c.Services = append(c.Services, Changed{ID: created.ID, Name: cmp.Or(spec.Name, created.ID), Ref: created.ID})
+// await polls until each service has a result, or ctx is done. It returns an error if the daemon is lost.
+func (w waiter) await(ctx context.Context) error {
+	board, polls := NewBoard(w.docker, w.quiet), NewPolls()
+	defer board.Close()
+	for {
+		news, err := w.poll(ctx)
+		if ctx.Err() != nil {
+			return nil
+		}
+		for _, s := range w.services {
+			board.Show(s.Name, s.Outcome)
+		}
+		board.Report(news + polls.Note(err))
+		if !slices.ContainsFunc(w.services, (*changed).Pending) {
+			return nil
+		}
+		if polls.Lost() {
+			return fmt.Errorf("the outcome is unknown: %w", err)
+		}
+		polls.Pause(ctx)
 	}
-	return created, err
 }
 
-// ServiceUpdate implements client.ServiceAPIClient.
-func (c *NotingClient) ServiceUpdate(ctx context.Context, id string, v swarm.Version, spec swarm.ServiceSpec, o swarm.ServiceUpdateOptions) (swarm.ServiceUpdateResponse, error) {
-	updated, err := c.APIClient.ServiceUpdate(ctx, id, v, spec, o)
-	if err == nil {
-		c.Services = append(c.Services, Changed{ID: id, Name: spec.Name, Ref: cmp.Or(spec.Name, id)})
-	}
-	return updated, err
-}
-
-// awaitAll waits for the changed services, one after the other. check, which may be nil, judges one that has converged.
-func (w waiter) awaitAll(ctx context.Context, check func(Changed) error) error {
-	var errs []error
-	for _, s := range w.client.Services {
-		err := w.converge(ctx, s.Ref)
-		if errors.Is(err, errCompleted) {
-			fmt.Fprintf(w.Err(), "satl: %s: %v\n", s.Name, err)
+// poll renews the outcomes of the pending services. It returns the causes of failures that are new.
+func (w waiter) poll(ctx context.Context) (news string, _ error) {
+	var all []*progress.Service
+	for _, s := range w.services {
+		all = append(all, &s.Service)
+		if !s.Pending() {
 			continue
 		}
-		if ctx.Err() != nil {
-			return errors.Join(append(errs, ctx.Err())...)
+		causes, err := w.look(ctx, s)
+		if news += causes; errdefs.IsNotFound(err) {
+			s.Outcome = progress.Removed()
+		} else if err != nil {
+			return news, err
 		}
-		if err == nil && check != nil {
-			err = check(s)
-		} else if err != nil && len(w.client.Services) > 1 && !errors.As(err, new(exhaustedError)) {
-			err = fmt.Errorf("%s: %w", s.Name, err)
+	}
+	if w.timeout > 0 {
+		return news, nil // the user has said how long to wait
+	}
+	_, err := GiveUp(ctx, w.docker, all)
+	return news, err
+}
+
+// look renews the outcome of one service.
+func (w waiter) look(ctx context.Context, s *changed) (news string, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, apiclient.StatusTimeout)
+	defer cancel()
+	service, _, err := w.docker.Client().ServiceInspectWithRaw(ctx, s.id, swarm.ServiceInspectOptions{})
+	if err != nil {
+		return "", err
+	}
+	status, err := Status(ctx, w.docker, []string{s.id})
+	if err != nil {
+		return "", err
+	}
+	s.Seen = progress.Sight{Before: s.before, Service: service, Waited: time.Since(s.written), ToEnd: startsRun(s.before, service), Restores: w.restores}
+	s.Seen.Diagnose(status)
+	if err := Judge(ctx, w.docker.Client(), &s.Service); err != nil {
+		return "", err
+	}
+	news = w.failures.News(ctx, status)
+	if s.Result == satl.ResultFailed { // its task may have failed after the status was read
+		if later, err := Status(ctx, w.docker, []string{s.id}); err == nil { // else it only lacks its cause
+			news += w.failures.News(ctx, later)
+		}
+	}
+	return news, nil
+}
+
+// startsRun reports whether an update has started a run of a job. The command waits for that, also if the job has a schedule.
+func startsRun(before *swarm.Service, now swarm.Service) bool {
+	return before != nil && before.JobStatus != nil && now.JobStatus != nil && now.JobStatus.JobIteration != before.JobStatus.JobIteration
+}
+
+// conclude prints the results of the services that have succeeded, and returns an error with those of the others.
+func (w waiter) conclude() error {
+	var errs []error
+	for _, s := range w.services {
+		if s.Result.Succeeded() {
+			w.announce(s)
+			continue
+		}
+		err := w.failure(s)
+		if cause := w.failures.causes[s.id]; cause != "" {
+			err = fmt.Errorf("%w\n%s", err, cause)
 		}
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }
 
-// converge shows docker's progress bars until a service has converged. Unlike docker, it also returns
-// when that can no longer happen, with the error of awaitEnd. A hold at healthy canaries is a success.
-func (w waiter) converge(ctx context.Context, service string) error {
-	err := w.reporting(ctx, func(out io.WriteCloser) error {
-		ctx, cancel := context.WithCancelCause(ctx)
-		defer cancel(nil)
-		go func() { cancel(awaitEnd(ctx, w.client, service)) }()
-		err := progress.ServiceProgress(ctx, w.client, service, out)
-		return cmp.Or(context.Cause(ctx), err)
-	})
-	if err != nil && w.reportHold(ctx, service) {
-		return nil
+// announce says how a service has succeeded. Scripts know the lines on stdout from docker's progress bars.
+func (w waiter) announce(s *changed) {
+	job := s.Seen.Service.JobStatus != nil
+	switch {
+	case s.Result == satl.ResultHolding:
+		output.PrintLine(w.docker.Err(), "service %s: %s", s.Name, s.Text)
+	case s.Result == satl.ResultCompleted && !job:
+		output.PrintLine(w.docker.Err(), "satl: %s: every task has completed", s.Name)
+	case w.quiet:
+	case s.Result == satl.ResultCompleted:
+		output.PrintLine(w.docker.Out(), "job complete")
+	case s.Result == satl.ResultServing && s.before == nil:
+		output.PrintLine(w.docker.Out(), "verify: Service %s converged", s.id)
+	case s.Result == satl.ResultServing:
+		output.PrintLine(w.docker.Out(), "verify: Service %s converged", s.Name)
 	}
-	return err
 }
 
-// reporting runs wait, which may write progress messages. Meanwhile it prints the failures of all changed
-// services: wait may never end, and the others would then not get their turn.
-func (w waiter) reporting(ctx context.Context, wait func(progress io.WriteCloser) error) error {
-	out := &output.Bars{Out: w.Out()}
-	if w.quiet {
-		out.Out = streams.NewOut(io.Discard)
+// failure returns why the wait for a service has ended without success.
+func (w waiter) failure(s *changed) error {
+	update := progress.UpdateOf(&s.Seen.Service)
+	switch {
+	case s.Pending():
+		return fmt.Errorf("service not converged within %s; the operation continues in the background, see: satl status %s", w.timeout, s.Name)
+	case s.Whole:
+		return fmt.Errorf("service %s: %s", s.Name, s.Text)
+	case s.Seen.RolledBack() && update.State != swarm.UpdateStateRollbackPaused:
+		return fmt.Errorf("service %s was rolled back: %s", s.Name, output.Printable(update.Message))
+	case update.State == swarm.UpdateStatePaused, update.State == swarm.UpdateStateRollbackPaused:
+		return fmt.Errorf("service %s: %s", s.Name, output.Printable(cmp.Or(update.Message, s.Text)))
 	}
-	report := func(ctx context.Context) {
-		if text := w.failures.News(ctx, w.client.Services); text != "" {
-			out.Interrupt(w.Err(), text)
-		}
-	}
-	polling, stop := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for loop.Sleep(polling, FailurePoll) {
-			report(polling)
-		}
-	})
-	err := wait(out)
-	stop()
-	wg.Wait()
-	if !errors.Is(ctx.Err(), context.Canceled) || errors.As(context.Cause(ctx), new(exhaustedError)) { // not after a signal
-		report(context.WithoutCancel(ctx)) // the failure that has ended the wait
-	}
-	return cmp.Or(err, out.Close())
-}
-
-// explain adds the causes of the services' failures to the error of a wait.
-func (w waiter) explain(err error) error {
-	if exit.ErrorText(err) == "" {
-		return err
-	}
-	for _, s := range w.client.Services {
-		if cause := w.failures.causes[s.ID]; cause != "" {
-			err = fmt.Errorf("%w\n%s", err, cause)
-		}
-	}
-	return err
-}
-
-// names returns the names of the changed services.
-func (w waiter) names() (names []string) {
-	for _, s := range w.client.Services {
-		names = append(names, s.Name)
-	}
-	return names
+	return fmt.Errorf("service %s does not converge: %s; it stays deployed, see: satl status %[1]s", s.Name, output.Printable(s.Text))
 }

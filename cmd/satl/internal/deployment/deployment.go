@@ -62,7 +62,7 @@ func (f *Flags) removeFlag() string {
 // Waits reports whether a flag implies waiting for the services.
 func (f *Flags) Waits() bool { return f.Atomic || f.HasTimeout() }
 
-// atomicTimeout is the default limit of --atomic. Without one, a new service that keeps crashing would never fail.
+// atomicTimeout is the default limit of --atomic. The leader decides such a deploy, and only a limit lets it fail a new service that keeps crashing.
 const atomicTimeout = 10 * time.Minute
 
 // timeLimit is a flag for a duration. As in Docker Compose, a plain number means seconds.

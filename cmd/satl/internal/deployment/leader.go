@@ -121,7 +121,8 @@ func (w *deployWatch) follow(status satl.DeployStatus) {
 			s.Outcome = progress.Outcome{Result: it.Result, Text: it.Text, Raw: it.Problem != nil && it.Problem.Cause == it.Text}
 		case it.Written:
 		case status.State == satl.DeployRunning:
-			s.Outcome = progress.Outcome{Result: satl.ResultPending, Text: w.waitText(it.Awaits)}
+			text := w.waitText(it.Awaits)
+			s.Outcome = progress.Outcome{Result: satl.ResultPending, Text: text, Held: text != ""}
 		default:
 			s.Outcome = progress.Outcome{Result: satl.ResultSkipped, Text: status.Reason}
 		}

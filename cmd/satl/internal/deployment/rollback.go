@@ -104,7 +104,7 @@ func (b StackRollback) status(ctx context.Context, id string) (satl.DeployStatus
 }
 
 func (b StackRollback) send(ctx context.Context, in satl.RollbackStack) (out satl.StackRolledBack, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, OutageLimit, errors.New("the outcome of the rollback is unknown: satld has not answered in time"))
+	ctx, cancel := context.WithTimeoutCause(ctx, converge.OutageLimit, errors.New("the outcome of the rollback is unknown: satld has not answered in time"))
 	defer cancel()
 	err = apiclient.Call(ctx, b.Docker, http.MethodPost, apiclient.ObjectPath("stacks", b.Stack, "/rollback"), in, &out)
 	b.announce(out.Removed, out.Restored)
@@ -120,28 +120,27 @@ func (b StackRollback) announce(removed, restored []string) {
 	}
 }
 
-// await waits until the release of a rollback has completed, and meanwhile prints why its tasks fail.
+// await waits until the release of a rollback has completed, and meanwhile prints how far its services are, and why tasks fail.
 func (b StackRollback) await(ctx context.Context, begun satl.StackRolledBack) error {
-	var restored []converge.Changed
+	var restored []string
 	for _, name := range begun.Restored {
 		if id := begun.IDs[name]; id != "" { // else it is created later
-			restored = append(restored, converge.Changed{ID: id})
+			restored = append(restored, id)
 		}
 	}
-	causes, start, answered := converge.NewFailures(b.Docker), time.Now(), time.Now()
-	for {
+	board, polls, causes := converge.NewBoard(b.Docker, false), converge.NewPolls(), converge.NewFailures(b.Docker)
+	defer board.Close()
+	for start := time.Now(); ; {
 		current, err := b.current(ctx, begun)
-		if err == nil {
-			answered = time.Now()
+		if ctx.Err() != nil {
+			return ctx.Err()
 		}
 		if len(restored) > 0 {
-			fmt.Fprint(b.Docker.Err(), causes.News(ctx, restored))
+			b.show(ctx, board, causes, restored)
 		}
 		switch {
 		case errdefs.IsNotFound(err):
 			return err
-		case err != nil && time.Since(answered) > OutageLimit:
-			return fmt.Errorf("the outcome of the rollback is unknown: %w", err)
 		case errdefs.IsConflict(err):
 			return fmt.Errorf("the rollback has not succeeded: %w", err)
 		case current.Number < begun.Release: // no answer, or an outdated one
@@ -152,13 +151,29 @@ func (b StackRollback) await(ctx context.Context, begun satl.StackRolledBack) er
 		case current.Outcome == satl.OutcomeCompleted:
 			return nil
 		}
+		if board.Report(polls.Note(err)); polls.Lost() {
+			return fmt.Errorf("the outcome of the rollback is unknown: %w", err)
+		}
 		if b.Timeout > 0 && time.Since(start) > time.Duration(b.Timeout) {
 			return fmt.Errorf("the rollback has not completed within %s; it continues in the background, wait for it with: satl stack rollback %s", &b.Timeout, b.Stack)
 		}
-		if !loop.Sleep(ctx, converge.FailurePoll) {
-			return ctx.Err()
+		polls.Pause(ctx)
+	}
+}
+
+// show prints the progress of the restored services. It decides nothing: the leader judges the release.
+func (b StackRollback) show(ctx context.Context, board *converge.Board, causes *converge.Failures, ids []string) {
+	status, err := apiclient.FetchStatus(ctx, b.Docker, apiclient.WatchTimeout, ids)
+	if err != nil { // an older daemon has no diagnoses, and the wait itself reports one that is gone
+		return
+	}
+	for _, d := range status.Services {
+		if r := d.Rollout; r != nil && !d.Job && (r.State == swarm.UpdateStateRollbackStarted || r.State == swarm.UpdateStateRollbackCompleted) {
+			text := fmt.Sprintf("%d/%d tasks restored", min(r.Updated, d.Desired), d.Desired)
+			board.Show(d.Name, progress.Outcome{Result: satl.ResultPending, Text: text})
 		}
 	}
+	board.Report(causes.News(ctx, status))
 }
 
 // current returns the current release, or none while the leader has more to write.

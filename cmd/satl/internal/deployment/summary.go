@@ -5,38 +5,14 @@ package deployment
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 
 	"satld/api/satl"
-	"satld/cmd/satl/internal/output"
 	"satld/cmd/satl/internal/statuspage"
 	"satld/internal/model/progress"
 )
-
-// show prints the states that have changed. On a terminal, each service has one line that is overwritten.
-func (w *deployWatch) show(out *output.Bars) {
-	for _, s := range w.services {
-		text := s.Text
-		if !s.Pending() {
-			text = string(s.Result) + ": " + text
-		}
-		if w.Quiet || s.Text == "" || text == s.shown {
-			continue
-		}
-		s.shown = text
-		line := statuspage.Page{Screen: statuspage.ScreenOf(w.Docker.Out())}
-		line.AddAtMost(1, s.Name+": ", text)
-		if !w.Docker.Out().IsTerminal() {
-			out.Interrupt(w.Docker.Out(), line.String())
-			continue
-		}
-		message, _ := json.Marshal(output.ProgressMessage{ID: s.Name, Status: strings.TrimPrefix(line.Lines[0], s.Name+": ")}) // it has only strings
-		_, _ = out.Write(message)                                                                                              // the summary follows all the same
-	}
-}
 
 // summarize prints a line for each service, with the causes of failures, and returns an error unless all have succeeded.
 func (w *deployWatch) summarize(ctx context.Context) error {

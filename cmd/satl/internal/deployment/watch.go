@@ -10,27 +10,17 @@ import (
 	"time"
 
 	"github.com/containerd/errdefs"
-	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/converge"
 	"satld/cmd/satl/internal/deploy"
-	"satld/cmd/satl/internal/exit"
-	"satld/cmd/satl/internal/output"
 	"satld/internal/model/progress"
-	"satld/internal/util/loop"
 )
-
-// OutageLimit is how long a deploy waits for a daemon that does not answer. That covers a restart or an election.
-const OutageLimit = time.Minute
 
 // RemovalPoll is the pause between two polls for something to stop or go.
 const RemovalPoll = 200 * time.Millisecond
-
-// firstPoll is the first pause between two polls. Most services start within a moment.
-const firstPoll = 100 * time.Millisecond
 
 // watched is a service that a deploy waits for.
 type watched struct {
@@ -41,7 +31,6 @@ type watched struct {
 	written   time.Time     // zero until it is
 	started   bool          // it has had a process
 	concluded bool          // the outcome is the leader's, and final
-	shown     string
 }
 
 // deployWatch follows the services of a deploy, and prints each change of their states.
@@ -71,7 +60,7 @@ func (w *deployWatch) limit(ctx context.Context) (context.Context, context.Cance
 	if w.deadline.IsZero() {
 		return context.WithCancel(ctx)
 	}
-	return context.WithDeadlineCause(ctx, w.deadline.Add(OutageLimit), errors.New("the outcome of the deploy is unknown: satld has not answered in time"))
+	return context.WithDeadlineCause(ctx, w.deadline.Add(converge.OutageLimit), errors.New("the outcome of the deploy is unknown: satld has not answered in time"))
 }
 
 func (w *deployWatch) watch(plan *deploy.Plan) {
@@ -89,9 +78,8 @@ func (w *deployWatch) named(name string) *watched {
 
 // await polls until no service is awaited any more, the deploy has ended, or the time is up.
 func (w *deployWatch) await(ctx context.Context, awaited func(*watched) bool) {
-	out := &output.Bars{Out: w.Docker.Out()}
-	defer out.Close()
-	answered, pause := time.Now(), firstPoll
+	board, polls := converge.NewBoard(w.Docker, w.Quiet), converge.NewPolls()
+	defer board.Close()
 	// A service that serves is left alone while others are pending, and checked again at the end. That last
 	// poll also gets the cause of a failure that came between the status and the tasks of the one before.
 	for all := false; ; {
@@ -99,23 +87,19 @@ func (w *deployWatch) await(ctx context.Context, awaited func(*watched) bool) {
 		if ctx.Err() != nil {
 			return
 		}
-		if err == nil {
-			answered = time.Now()
-		} else if w.outage == nil {
-			news += "WARNING: cannot read the state of the services, and will retry: " + output.Printable(exit.ErrorText(err)) + "\n"
-		}
 		w.outage = err
-		if w.show(out); news != "" {
-			out.Interrupt(w.Docker.Err(), news)
+		for _, s := range w.services {
+			board.Show(s.Name, s.Outcome)
 		}
+		board.Report(news + polls.Note(err))
 		open := slices.ContainsFunc(w.services, func(s *watched) bool { return !s.concluded && awaited(s) })
-		over := w.lost() || w.status.State == satl.DeploySuperseded
+		over := w.lost() || w.abandoned || w.status.State == satl.DeploySuperseded
 		waiting := w.undecided() || open && !over
 		late := !w.deadline.IsZero() && time.Now().After(w.deadline) && !w.undecided()
 		switch {
 		case !waiting && all && err == nil:
 			return
-		case late && (waiting || all), time.Since(answered) > OutageLimit:
+		case late && (waiting || all), polls.Lost():
 			for _, s := range w.services {
 				if s.Pending() {
 					s.Result = satl.ResultTimedOut
@@ -123,8 +107,7 @@ func (w *deployWatch) await(ctx context.Context, awaited func(*watched) bool) {
 			}
 			return
 		case waiting || err != nil:
-			loop.Sleep(ctx, pause)
-			pause = min(pause+firstPoll/2, converge.FailurePoll)
+			polls.Pause(ctx)
 		}
 		all = !waiting
 	}
@@ -143,7 +126,26 @@ func (w *deployWatch) poll(ctx context.Context, all bool) (news string, _ error)
 		return "", err
 	}
 	// This comes last, because services that the leader has just undone would look like failures.
-	return news, w.askLeader(ctx, len(current) > 0)
+	if err := w.askLeader(ctx, len(current) > 0); err != nil {
+		return news, err
+	}
+	return news, w.giveUp(ctx)
+}
+
+// giveUp ends a wait without a limit when it can no longer help. The leader goes on with the deploy if the services recover.
+func (w *deployWatch) giveUp(ctx context.Context) error {
+	if !w.Wait || !w.deadline.IsZero() {
+		return nil
+	}
+	var all []*progress.Service
+	for _, s := range w.services {
+		all = append(all, &s.Service)
+	}
+	gaveUp, err := converge.GiveUp(ctx, w.Docker, all)
+	if gaveUp {
+		w.abandoned = slices.ContainsFunc(all, (*progress.Service).Pending)
+	}
+	return err
 }
 
 func (w *deployWatch) judgeAll(ctx context.Context, current []swarm.Service, all bool) (news string, _ error) {
@@ -157,7 +159,7 @@ func (w *deployWatch) judgeAll(ctx context.Context, current []swarm.Service, all
 			s.Seen.Service = current[i]
 		case s.concluded:
 		case i < 0:
-			s.Outcome = progress.Outcome{Result: satl.ResultFailed, Text: "it was removed", Whole: true}
+			s.Outcome = progress.Removed()
 		case s.Pending(), all && s.Result.Succeeded():
 			s.Seen = progress.Sight{Before: s.planned.Before, Service: current[i], ToEnd: s.planned.OneOff}
 			due = append(due, s)
@@ -169,21 +171,19 @@ func (w *deployWatch) judgeAll(ctx context.Context, current []swarm.Service, all
 	if len(ids) == 0 {
 		return "", nil
 	}
-	status, err := apiclient.FetchStatus(ctx, w.Docker, apiclient.StatusTimeout, ids)
-	if err != nil && !errdefs.IsNotImplemented(err) {
+	status, err := converge.Status(ctx, w.Docker, ids)
+	if err != nil {
 		return "", err
 	}
 	read := time.Now()
 	for _, s := range due {
 		s.Seen.Waited = read.Sub(s.written)
-		if i := slices.IndexFunc(status.Services, func(d satl.Diagnosis) bool { return d.ID == s.planned.ID }); i >= 0 {
-			s.Seen.Diagnosis, s.Seen.Now = &status.Services[i], status.At
-		}
+		s.Seen.Diagnose(status)
 		if err := w.judge(ctx, s); err != nil {
 			return "", err
 		}
 	}
-	news = w.failures.NewsOf(ctx, status)
+	news = w.failures.News(ctx, status)
 	for _, s := range w.services {
 		if s.concluded {
 			continue
@@ -220,12 +220,7 @@ func (w *deployWatch) judge(ctx context.Context, s *watched) (err error) {
 		s.version = service.Version
 	}
 	before := s.Outcome
-	err = s.Judge(func(upToDate bool) ([]swarm.Task, error) {
-		if upToDate {
-			return converge.CurrentTasks(ctx, w.daemon, s.planned.ID)
-		}
-		return w.daemon.TaskList(ctx, swarm.TaskListOptions{Filters: filters.NewArgs(filters.Arg("service", s.planned.ID))})
-	})
+	err = converge.Judge(ctx, w.daemon, &s.Service)
 	if s.Raw && w.rollbackHasBegun(ctx, s) {
 		s.Outcome = progress.Outcome{Result: satl.ResultPending, Text: before.Text}
 	}

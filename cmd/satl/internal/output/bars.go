@@ -4,7 +4,6 @@ package output
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"io"
 	"sync"
@@ -22,7 +21,6 @@ type Bars struct {
 	pipe  *io.PipeWriter // to the display; nil without one
 	ended chan struct{}
 	err   error
-	last  map[string]string // the last message, by its ID
 }
 
 // ProgressMessage is a message for bars. On a terminal it replaces the line with the same ID.
@@ -32,26 +30,9 @@ type ProgressMessage struct {
 	Progress struct{} `json:"progressDetail"`
 }
 
-// repeats reports whether a message is the same as the last one with its ID. Docker sends all of them five times a second.
-func (b *Bars) repeats(message []byte) bool {
-	var m ProgressMessage
-	if json.Unmarshal(message, &m) != nil {
-		return false
-	}
-	if b.last == nil {
-		b.last = map[string]string{}
-	}
-	same := b.last[m.ID] == string(message)
-	b.last[m.ID] = string(message)
-	return same
-}
-
 func (b *Bars) Write(message []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.Out.IsTerminal() && b.repeats(message) {
-		return len(message), nil
-	}
 	if b.pipe == nil {
 		r, w := io.Pipe()
 		b.pipe, b.ended = w, make(chan struct{})

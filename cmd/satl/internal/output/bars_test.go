@@ -10,19 +10,6 @@ import (
 	"github.com/docker/cli/cli/streams"
 )
 
-func TestBarsPrintOnlyChangesWithoutATerminal(t *testing.T) {
-	var log strings.Builder
-	b := &Bars{Out: streams.NewOut(&log)}
-	for _, status := range []string{"ready", "ready", "starting", "starting", "ready"} {
-		fmt.Fprintf(b, `{"id":"1/1","status":%q,"progressDetail":{}}`, status)
-		fmt.Fprint(b, `{"id":"overall","status":"0 of 1","progressDetail":{}}`)
-	}
-	if err := b.Close(); err != nil || log.String() != "1/1: ready\noverall: 0 of 1\n1/1: starting\n1/1: ready\n" {
-		t.Errorf("%v: %q", err, log.String())
-	}
-}
-
-// After other text, the cursor must not move up to a bar from before it.
 func TestBarsContinueBelowOtherText(t *testing.T) {
 	var screen strings.Builder
 	b := &Bars{Out: streams.NewOut(&screen)}

@@ -18,6 +18,7 @@ import (
 
 	"satld/api/satl"
 	"satld/cmd/satl/compose"
+	"satld/cmd/satl/internal/converge"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/deployment"
 	"satld/cmd/satl/internal/lifecycle"
@@ -131,7 +132,7 @@ func stopServices(ctx context.Context, docker command.Cli, p lifecycle.Project, 
 // awaitToldToStop waits until the leader has acted on the stop of a service. Until then, a task may still start.
 func awaitToldToStop(ctx context.Context, docker command.Cli, serviceID string) error {
 	wanted := filters.NewArgs(filters.Arg("service", serviceID), filters.Arg("desired-state", string(swarm.TaskStateRunning)))
-	for start := time.Now(); time.Since(start) < deployment.OutageLimit; {
+	for start := time.Now(); time.Since(start) < converge.OutageLimit; {
 		tasks, err := docker.Client().TaskList(ctx, swarm.TaskListOptions{Filters: wanted})
 		if err != nil || len(tasks) == 0 {
 			return err

@@ -49,7 +49,7 @@ func promote(ctx context.Context, docker command.Cli, name string) error {
 		return err
 	}
 	if waiting, ok := docker.Client().(*converge.NotingClient); ok {
-		waiting.Services = append(waiting.Services, converge.Changed{ID: service.ID, Name: service.Spec.Name, Ref: service.Spec.Name})
+		waiting.NoteUpdate(service.ID, service.Spec.Name)
 	}
 	fmt.Fprintln(docker.Out(), name)
 	return nil
