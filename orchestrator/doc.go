@@ -37,6 +37,7 @@
 //	which slots a scale-down removes            internal/snapshot/surplus.go
 //	which slots a rollout replaces, and when    internal/rollout/slots.go
 //	when a rollout fails, and what follows      internal/rollout/failures.go
+//	when a dependency excuses a failure         internal/snapshot/excuse.go
 //	canaries; the job that an update waits for  internal/rollout/canary.go; internal/snapshot/gate.go
 //	which new tasks are evicted for room        internal/rollout/crowding.go
 //	jobs and migrations                         internal/job

@@ -10,7 +10,6 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/model/condition"
 	"satld/internal/model/restart"
 	"satld/internal/model/traits"
 	"satld/orchestrator/internal/cause"
@@ -148,7 +147,7 @@ func endWasDeferred(last *snapshot.Task) bool {
 // spentUnnoticed reports whether the last task of a global service's empty slot, which may be nil, has failed without a
 // verdict on its budget, as when its node was drained at that moment.
 func spentUnnoticed(last *snapshot.Task) bool {
-	if last == nil || !endWasDeferred(last) || condition.Of(last.Task).Excused() {
+	if last == nil || !endWasDeferred(last) || last.Excused() {
 		return false
 	}
 	return last.Used().Exhausted(restart.PolicyOf(last.Task), task.Since(last.Task))
@@ -163,7 +162,7 @@ func deferredTally(last *snapshot.Task) restart.Tally {
 	if !endWasDeferred(last) {
 		return restart.Tally{}
 	}
-	if condition.Of(last.Task).Excused() {
+	if last.Excused() {
 		return last.Used()
 	}
 	return last.Used().Plus(restart.PolicyOf(last.Task), task.Since(last.Task))

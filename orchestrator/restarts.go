@@ -106,7 +106,10 @@ func restartOf(s *snapshot.Snapshot, t *snapshot.Task) intent.Stop {
 	}
 	old, policy, used, end := stop.Tasks[0], restart.PolicyOf(t.Task), t.Used(), task.End(t.Task)
 	endedAt := task.Since(t.Task)
-	counts := !condition.Of(t.Task).Excused() || end != taskstate.NoEnd // a rollout must not go on from a slot that stays empty
+	counts := !t.Excused() || end != taskstate.NoEnd // a rollout must not go on from a slot that stays empty
+	if !counts {
+		old.State.Restart.ExcusedBy = t.ExcusedBy()
+	}
 	if counts && rollout.RecordEnd(s, old) {
 		return stop // the rollback replaces the task
 	}
@@ -136,7 +139,9 @@ func restartOf(s *snapshot.Snapshot, t *snapshot.Task) intent.Stop {
 		delay, used = policy.Next(t.ID, used, t.Status.State == api.TaskStateCompleted, endedAt)
 	}
 	successor := stop.AddSuccessor(s, old, used, loop.Later(endedAt, t.DueAt()).Add(delay-delaySpentInDoubt(t.Task)))
-	if task.EndedByItself(t.Task) {
+	if old.State.Restart.ExcusedBy != "" {
+		successor.State.Restart.FailingSince = t.State.Restart.FailingSince // it has begun no series of failures
+	} else if task.EndedByItself(t.Task) {
 		successor.State.Restart.FailingSince = task.FailingSince(t.Task)
 	}
 	return stop

@@ -75,7 +75,7 @@ const (
 // waitsItsTurn reports whether a task that is due lets loose dependencies start first, and when to look again.
 func waitsItsTurn(s *snapshot.Snapshot, t *snapshot.Task) (waits bool, next time.Time) {
 	own := &t.State.Restart
-	followsLoss := !own.DueAt.IsZero() && own.FailingSince.IsZero()
+	followsLoss := !own.DueAt.IsZero() && own.FailingSince.IsZero() && !followsExcusedFailure(t)
 	if !followsLoss {
 		return false, time.Time{}
 	}
@@ -89,6 +89,11 @@ func waitsItsTurn(s *snapshot.Snapshot, t *snapshot.Task) (waits bool, next time
 	waited := s.Now.Sub(task.Since(t.Task)).Abs()
 	coming := func(d depends.Dependency) bool { return isComing(s, d, waited) }
 	return waited < turnLimit && slices.ContainsFunc(loose, coming), s.Now.Add(turnPoll)
+}
+
+func followsExcusedFailure(t *snapshot.Task) bool {
+	previous := t.Slot.Tasks.First(func(o *snapshot.Task) bool { return !o.Live })
+	return previous != nil && previous.State.Restart.ExcusedBy != ""
 }
 
 // isComing reports whether a dependency does not meet its condition yet, but has a task that is about to.

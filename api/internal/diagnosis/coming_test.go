@@ -14,6 +14,7 @@ import (
 	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/internal/model/rolloutstate"
+	"satld/internal/model/taskstate"
 	"satld/orchestrator"
 )
 
@@ -124,5 +125,16 @@ func TestStoppedDependency(t *testing.T) {
 		if web.resolveRequired(p); p.Required.Stopped != (replicas == 0) {
 			t.Errorf("with %d replicas: %+v", replicas, p.Required)
 		}
+	}
+}
+
+func TestExcusedFailureIsNoAlarm(t *testing.T) {
+	w := newWorld()
+	old, next := w.failed(crashed, 3)
+	delete(next.Annotations.Labels, orchestrator.LabelFailing)
+	taskstate.Update(old, func(s *taskstate.State) { s.Restart.ExcusedBy = "migrate" })
+	d := Of(w.Input)
+	if d.State != satl.Updating || !strings.Contains(d.Summary, "not counted, because migrate was still starting or migrating") {
+		t.Errorf("%s: %s", d.State, d.Summary)
 	}
 }

@@ -299,6 +299,8 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 		wait := of(created(t), in.waiting)
 		wait.tentative = in.followsOthers(s) || traits.TaskLifetime(t).IsJob() && in.Now.Sub(created(t)) < stepLimit // as in any deploy with a migration
 		return wait
+	case s.excused != nil && prepared(t) && !awaitsTurn(t, in.Now):
+		return trouble{explain: func() *satl.Problem { return in.startedEarly(s.excused) }, since: created(s.excused), tentative: true}
 	case running && ignoresVerdict(t) && in.Evidence[t.ID].Failing() && in.Evidence[t.ID].Unhealthy:
 		return of(status, in.probeProblem)
 	default:

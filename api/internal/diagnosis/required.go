@@ -16,6 +16,7 @@ import (
 	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/internal/model/condition"
+	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
 	"satld/swarmspec"
@@ -32,6 +33,14 @@ func excuse(c condition.Condition, own *satl.Problem) *satl.Problem {
 	own.Kind, own.Cause, own.Required = satl.RequiredDown, fault.Line(c.Outage.Why()), &satl.Required{Name: name}
 	own.Advice = seeRequired(name)
 	return own
+}
+
+// startedEarly returns the problem of a task that has failed while a dependency was still starting or migrating.
+func (in Input) startedEarly(t *api.Task) *satl.Problem {
+	p, name := in.failure(t), fault.Line(taskstate.Of(t).Restart.ExcusedBy)
+	p.Cause += "; not counted, because " + name + " was still starting or migrating"
+	p.Advice = "It is restarted until its dependencies are up. See " + command("status", name) + "."
+	return p
 }
 
 // requiredBy returns the full names of the services that a service requires, by the names in its labels. That of

@@ -24,6 +24,7 @@ import (
 type slot struct {
 	task      *api.Task // the newest one that should run, or else the one that ended last
 	failed    *api.Task // task if it has failed, or else its predecessor if that has; may be nil
+	excused   *api.Task // its predecessor, if that has failed before a dependency was up; may be nil
 	serving   uint64    // 2 while a new task serves beside the old one
 	completed bool      // it ended as intended
 	// failingSince is when the failures began from which it has not recovered, or zero.
@@ -111,6 +112,8 @@ func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 		return s, true
 	case failed(s.task):
 		s.failed = s.task
+	case previous != nil && taskstate.Of(previous).Restart.ExcusedBy != "" && began.IsZero():
+		s.excused = previous
 	case previous != nil && failed(previous) && (!began.IsZero() || s.task.JobIteration != nil):
 		s.failed = previous
 		began = cmp.Or(began, orchestrator.FailingSince(s.failed))

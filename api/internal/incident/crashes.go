@@ -13,6 +13,7 @@ import (
 	"satld/api/satl"
 	"satld/internal/model/condition"
 	"satld/internal/model/jobrun"
+	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/loop"
@@ -37,7 +38,8 @@ func crashed(t *api.Task) bool {
 	if traits.TaskLifetime(t).IsJob() {
 		return jobrun.Failed(t)
 	}
-	return orchestrator.EndedByItself(t) && orchestrator.Served(t) && !condition.Of(t).Excused()
+	excused := condition.Of(t).Excused() || taskstate.Of(t).Restart.ExcusedBy != ""
+	return orchestrator.EndedByItself(t) && orchestrator.Served(t) && !excused
 }
 
 // newCrashes returns the crashes after a time that no incident has counted, by the names of their services.

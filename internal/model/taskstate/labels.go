@@ -18,6 +18,7 @@ import (
 const (
 	LabelDue       = "satl.restart.due"
 	LabelFailing   = "satl.restart.failing-since"
+	labelExcusedBy = "satl.restart.excused-by"
 	LabelEnd       = "satl.restart.end"
 	LabelExhausted = "satl.restart.exhausted"
 
@@ -109,6 +110,8 @@ func (s *State) decode(key, value string) {
 		s.Restart.DueAt = parseTime(value)
 	case LabelFailing:
 		s.Restart.FailingSince = parseTime(value)
+	case labelExcusedBy:
+		s.Restart.ExcusedBy = value
 	case facts.LabelLasted:
 		s.Restart.Lasted = value != ""
 	case LabelEnd:
@@ -213,6 +216,7 @@ func (s *State) encode() []label {
 		optional(restart.LabelTimes, formatMillis(s.Restart.Used.Times)),
 		optional(LabelDue, formatTime(s.Restart.DueAt)),
 		optional(LabelFailing, formatTime(s.Restart.FailingSince)),
+		optional(labelExcusedBy, s.Restart.ExcusedBy),
 		optional(facts.LabelLasted, formatFlag(s.Restart.Lasted)),
 		optional(LabelEnd, formatEnd(s.Restart.End)),
 		optional(LabelExhausted, s.Restart.ExhaustedBudget),

@@ -66,13 +66,15 @@ var releasedLabels = map[string]string{
 	"satl.placement.in-place": "true",
 	// 0.7.0
 	"satl.restart.lasted": "true",
+	// after 0.7.0
+	"satl.restart.excused-by": "migrate",
 }
 
 var releasedState = State{
 	Restart: Restart{
-		Lasted: true,
-		Used:   restart.Tally{Count: 3, InRow: 2, Times: []time.Time{time.UnixMilli(1700000000000).UTC(), time.UnixMilli(1700000001500).UTC()}},
-		DueAt:  at(1), FailingSince: at(8), End: Completed, ExhaustedBudget: "3 attempts in 1m",
+		Lasted: true, ExcusedBy: "migrate",
+		Used:  restart.Tally{Count: 3, InRow: 2, Times: []time.Time{time.UnixMilli(1700000000000).UTC(), time.UnixMilli(1700000001500).UTC()}},
+		DueAt: at(1), FailingSince: at(8), End: Completed, ExhaustedBudget: "3 attempts in 1m",
 	},
 	Rollout: Rollout{
 		ID: "2026-03-04T05:00:00Z/42", ProvenAt: at(2), FailedIn: "2026-03-04T04:00:00Z/41", FailureReason: "still starting after 1m",

@@ -44,6 +44,8 @@ type Restart struct {
 	DueAt time.Time
 	// FailingSince is when the series of failures began that the slot has not recovered from.
 	FailingSince time.Time
+	// ExcusedBy is set on an ended task whose failure has not counted, and names the dependency that was not up yet.
+	ExcusedBy string
 	// Lasted is set if its service may complete, but one of its tasks has run for longer than facts.BriefRun.
 	Lasted bool
 	// End is why the restart policy gives the task no successor.

@@ -68,7 +68,7 @@ func keepsFlapping(s *snapshot.Snapshot, t *snapshot.Task) bool {
 	if !t.Unproven() || t.Reported != snapshot.Withdrawn || !s.HasPreset() {
 		return false
 	}
-	if c := condition.Of(t.Task); !c.Unhealthy() || c.Excused() {
+	if !condition.Of(t.Task).Unhealthy() || t.Excused() {
 		return false
 	}
 	due := loop.Later(task.StartedAt(t.Task), s.Stepped).Add(task.StartBound(t.Task)).Add(s.Rollout.Config.Window)
@@ -264,7 +264,7 @@ func followsFailure(t *api.Task, restarts restart.Tally) bool {
 
 // failedAlone reports whether the restarts of a task by its node, without a leader, fail the rollout.
 func failedAlone(s *snapshot.Snapshot, t *snapshot.Task) bool {
-	if !followsFailure(t.Task, condition.Of(t.Task).Restarts) {
+	if !followsFailure(t.Task, condition.Of(t.Task).Restarts) || t.ExcusedBy() != "" {
 		return false
 	}
 	return t.Tally().Count > 1 || !guardsData(s, t)

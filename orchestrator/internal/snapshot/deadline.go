@@ -51,8 +51,17 @@ func (t *Task) StopsUntil() (until time.Time) {
 }
 
 // StartDeadline returns when a live task counts as failed to start, and the limit that applies. It returns zero
-// for a task that waits for others, runs, is excused, or was withdrawn by an operator.
+// for a task that waits for others, runs, is excused, or was withdrawn by an operator. The time to pass a probe
+// begins when the dependencies of the service are up.
 func (t *Task) StartDeadline() (at time.Time, limit time.Duration) {
+	if t.Status.State < api.TaskStateStarting || t.Sound() {
+		return t.ownStartDeadline(time.Time{})
+	}
+	return t.ownStartDeadline(t.missedArrival().at)
+}
+
+// ownStartDeadline is StartDeadline for a limit that does not begin before a time.
+func (t *Task) ownStartDeadline(earliest time.Time) (at time.Time, limit time.Duration) {
 	c, state, since := condition.Of(t.Task), t.Status.State, task.Since(t.Task)
 	waitsForOthers := t.StopsUntil().After(t.s.Now) || t.WaitsForVolume()
 	if waitsForOthers || c.Excused() {
@@ -81,7 +90,8 @@ func (t *Task) StartDeadline() (at time.Time, limit time.Duration) {
 	}
 	// After a power cut, the stored status is stale. The node reports again or goes down within StartLimit.
 	informed := t.s.AfterElection(task.StartLimit)
-	return loop.Later(loop.Later(begin, t.s.Stepped).Add(limit), informed), limit
+	begin = loop.Later(begin, loop.Later(earliest, t.s.Stepped))
+	return loop.Later(begin.Add(limit), informed), limit
 }
 
 // Overdue reports whether a live task has missed its StartDeadline.

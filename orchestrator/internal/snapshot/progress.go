@@ -151,7 +151,7 @@ func StaysWatched(t *Task) bool {
 	if !r.Updating() || own.ID != r.ID || !own.Proven() {
 		return false
 	}
-	return task.Served(t.Task) && !condition.Of(t.Task).Excused() && t.s.HasPreset()
+	return task.Served(t.Task) && t.s.HasPreset() && !t.Excused()
 }
 
 // markRelapses finds the slots whose proven task is unhealthy. A mere withdrawal only counts if it began

@@ -58,6 +58,8 @@ type Snapshot struct {
 	ProbeFit func() facts.Fit
 	// lasted reports whether the service has turned out to be a server. See facts.BriefRun.
 	lasted func() bool
+	// lastArrival returns when the dependencies of the service were up, or will be at the latest.
+	lastArrival func() arrival
 }
 
 // Bare returns a snapshot that only has the tasks, in their slots and with their reported roles. The service may be nil.
@@ -83,7 +85,7 @@ func New(v view.View, now time.Time) *Snapshot {
 		s.Replicas = mode.Replicas
 	}
 	s.Progress, s.Relied, s.Quorum = sync.OnceValue(s.findProgress), sync.OnceValues(s.findRelied), sync.OnceValue(s.findQuorum)
-	s.ProbeFit = sync.OnceValue(s.findProbeFit)
+	s.ProbeFit, s.lastArrival = sync.OnceValue(s.findProbeFit), sync.OnceValue(s.findLastArrival)
 	s.lasted = sync.OnceValue(func() bool { return revision.Read(s.Tx, s.Service).Current().Lasted })
 
 	// Roles depend on the rollout, and the choice of surplus slots depends on roles.

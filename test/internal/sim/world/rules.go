@@ -83,8 +83,9 @@ func (s *service) checkStart(p *process) {
 
 // checkBudget counts the crashes in the slot of a process that starts.
 func (s *service) checkBudget(p *process) {
-	if s.spec.Has(schedule.RequiresDB) {
-		return
+	hasDependency := s.spec.Has(schedule.AfterDB) || s.spec.Has(schedule.Migration)
+	if s.spec.Has(schedule.RequiresDB) || hasDependency && s.spec.Has(schedule.Preset) {
+		return // some of its crashes may be excused
 	}
 	crashes := 0
 	for _, o := range s.processes {
