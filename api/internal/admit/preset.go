@@ -82,6 +82,7 @@ func (t presetTarget) apply() (warnings []string) {
 		putLabel(&t.Labels, preset.Label, preset.Production)
 	}
 	applies := t.wanted() && !hasJobMode(t.ServiceSpec)
+	record.OneByOne = record.OneByOne || applies && t.asksOneByOne(record)
 	record.Filled = 0
 	record.Settle(t.ServiceSpec, t.storedSpec()) // the defaults depend on the user's own settings only
 	if applies {
@@ -110,6 +111,16 @@ func (t presetTarget) apply() (warnings []string) {
 		return t.overruled()
 	}
 	return nil
+}
+
+// asksOneByOne reports whether a parallelism of 1 may be the user's. Docker's clients also send that value for an unset one.
+func (t presetTarget) asksOneByOne(record facts.Record) bool {
+	if echoed := record.Filled|record.Unset != 0; !echoed {
+		return facts.HasParallelismOne(t.ServiceSpec) && !facts.DeniesOneByOne(t.ServiceSpec)
+	}
+	stored := t.storedSpec()
+	wasOther := stored != nil && stored.Update != nil && stored.Update.Parallelism != 1
+	return wasOther && (t.UpdateConfig == nil || t.UpdateConfig.Parallelism == 1)
 }
 
 // storedSpec returns the spec of the service to update, or nil.

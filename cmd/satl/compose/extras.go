@@ -19,6 +19,8 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/client"
 	"github.com/docker/go-units"
+
+	"satld/internal/model/facts"
 )
 
 // extras are settings that the API has, but docker's conversion of a stack file lacks.
@@ -129,6 +131,12 @@ func (p *Project) Client(api client.APIClient, deployed []swarm.Service) Client 
 	return c
 }
 
+// isOneByOne reports whether the file gives updates or rollbacks a parallelism of 1. d may be nil.
+func isOneByOne(d *types.DeployConfig) bool {
+	isOne := func(c *types.UpdateConfig) bool { return c != nil && c.Parallelism != nil && *c.Parallelism == 1 }
+	return d != nil && (isOne(d.UpdateConfig) || isOne(d.RollbackConfig))
+}
+
 // Complete adds the extras to the spec of a service.
 func (c Client) Complete(spec *swarm.ServiceSpec) {
 	s, container := c.project.model.Services[strings.TrimPrefix(spec.Name, c.project.Name+"_")], spec.TaskTemplate.ContainerSpec
@@ -137,6 +145,7 @@ func (c Client) Complete(spec *swarm.ServiceSpec) {
 	c.project.allowEnd(s, spec)
 	allowStart(spec, c.deployed[spec.Name])
 	keepPresetTimes(spec, c.deployed[spec.Name])
+	facts.StateOneByOne(spec, isOneByOne(s.Deploy))
 	warnOfProbeDefaults(s.Name, spec, c.deployed[spec.Name])
 	if len(s.DNSOpts) > 0 {
 		container.DNSConfig = cmp.Or(container.DNSConfig, &swarm.DNSConfig{})

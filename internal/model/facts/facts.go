@@ -22,11 +22,13 @@ const Label = "satl.facts"
 
 // The items of Label.
 const (
-	itemCompose     = "compose"
-	itemMigration   = "migration"
-	itemMayComplete = "may-complete"
-	itemDockerTimes = "docker-times"
-	prefixUnset     = "unset-" // the name of a setting follows
+	itemCompose       = "compose"
+	itemMigration     = "migration"
+	itemMayComplete   = "may-complete"
+	itemDockerTimes   = "docker-times"
+	itemOneByOne      = "one-by-one"
+	itemNoParallelism = "no-parallelism" // only in requests
+	prefixUnset       = "unset-"         // the name of a setting follows
 )
 
 // Record has the facts about a service.
@@ -40,6 +42,8 @@ type Record struct {
 	MayComplete bool
 	// DockerTimes means that its healthcheck was written for Docker's default times.
 	DockerTimes bool
+	// OneByOne means that the user has set a parallelism of 1 for updates or rollbacks. That is also the value of an unset one.
+	OneByOne bool
 	// Stopped means that it is scaled to 0, or that `satl compose stop` has stopped it in another way.
 	Stopped bool
 	// Filled has the settings that the preset has written into the spec. Clients send these back with an update, which
@@ -57,6 +61,7 @@ func OfRequest(spec *swarm.ServiceSpec) Record {
 		Migration:   IsMigration(spec.Labels),
 		MayComplete: requestedPolicy(spec.TaskTemplate.RestartPolicy).mayComplete(spec.Labels),
 		DockerTimes: DockerTimes(spec.Labels),
+		OneByOne:    OneByOne(spec.Labels),
 		Stopped:     requestStopped(spec),
 		Filled:      Filled(spec.Labels),
 		Unset:       listedSettings(spec.Labels[Label], prefixUnset),
@@ -71,6 +76,32 @@ func MarkCompose(labels map[string]string) {
 	if !OfCompose(labels) {
 		labels[Label] = strings.TrimSuffix(itemCompose+","+labels[Label], ",")
 	}
+}
+
+// OneByOne returns Record.OneByOne from the labels of a service.
+func OneByOne(labels map[string]string) bool { return lists(labels[Label], itemOneByOne) }
+
+// StateOneByOne tells the daemon whether a parallelism of 1 in a request is the user's. Only the client can know.
+func StateOneByOne(spec *swarm.ServiceSpec, chosen bool) {
+	if !HasParallelismOne(spec) || OneByOne(spec.Labels) {
+		return
+	}
+	item := itemNoParallelism
+	if chosen {
+		item = itemOneByOne
+	}
+	putLabel(spec, Label, strings.TrimPrefix(spec.Labels[Label]+","+item, ","))
+}
+
+// DeniesOneByOne reports whether a client has stated that the user has set no parallelism of 1. Settle drops that statement.
+func DeniesOneByOne(spec *swarm.ServiceSpec) bool {
+	return lists(spec.Labels[Label], itemNoParallelism)
+}
+
+// HasParallelismOne reports whether the settings of updates or rollbacks have a parallelism of 1.
+func HasParallelismOne(spec *swarm.ServiceSpec) bool {
+	isOne := func(c *swarm.UpdateConfig) bool { return c != nil && c.Parallelism == 1 }
+	return isOne(spec.UpdateConfig) || isOne(spec.RollbackConfig)
 }
 
 // Settle writes the record into a spec that is about to be stored, in all its forms. So it restores the marks that a change
@@ -118,6 +149,9 @@ func (r Record) putLabels(spec *swarm.ServiceSpec) {
 	}
 	if r.DockerTimes {
 		items = append(items, itemDockerTimes)
+	}
+	if r.OneByOne {
+		items = append(items, itemOneByOne)
 	}
 	for _, name := range r.Unset.names() {
 		items = append(items, prefixUnset+name)

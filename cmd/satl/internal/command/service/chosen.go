@@ -42,11 +42,7 @@ var (
 // same value, and would still treat it as a guess. The label flags must have been translated by then.
 func markChosen(root *cobra.Command, docker *command.DockerCli) {
 	cmdtree.RunBefore(cmdtree.Find(root, "service update"), func(cmd *cobra.Command, _ []string) error {
-		chosen := chosenBy(cmd)
-		if chosen == 0 {
-			return nil
-		}
-		return docker.Apply(command.WithAPIClient(withChosen{docker.Client(), chosen}))
+		return docker.Apply(command.WithAPIClient(withChosen{docker.Client(), chosenBy(cmd), cmd.Flags().Changed}))
 	})
 }
 
@@ -68,10 +64,14 @@ func chosenBy(cmd *cobra.Command) (chosen facts.Settings) {
 type withChosen struct {
 	client.APIClient
 	chosen facts.Settings
+	given  func(flag string) bool
 }
 
 // ServiceUpdate implements client.ServiceAPIClient.
 func (c withChosen) ServiceUpdate(ctx context.Context, id string, v swarm.Version, spec swarm.ServiceSpec, o swarm.ServiceUpdateOptions) (swarm.ServiceUpdateResponse, error) {
 	facts.Choose(&spec, c.chosen)
+	if givesOneByOne(spec, c.given) {
+		facts.StateOneByOne(&spec, true)
+	}
 	return c.APIClient.ServiceUpdate(ctx, id, v, spec, o)
 }

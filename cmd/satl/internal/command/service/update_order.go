@@ -12,6 +12,7 @@ import (
 
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/cmdtree"
+	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 )
 
@@ -44,7 +45,16 @@ func (c withoutOrder) ServiceCreate(ctx context.Context, spec swarm.ServiceSpec,
 			config.Monitor = 0
 		}
 	}
+	if facts.HasParallelismOne(&spec) && c.hasPreset(ctx, spec) {
+		facts.StateOneByOne(&spec, givesOneByOne(spec, c.given))
+	}
 	return c.APIClient.ServiceCreate(ctx, spec, o)
+}
+
+// givesOneByOne reports whether a flag has set a parallelism of 1 in a spec.
+func givesOneByOne(spec swarm.ServiceSpec, given func(flag string) bool) bool {
+	isOne := func(c *swarm.UpdateConfig) bool { return c != nil && c.Parallelism == 1 }
+	return given("update-parallelism") && isOne(spec.UpdateConfig) || given("rollback-parallelism") && isOne(spec.RollbackConfig)
 }
 
 func (c withoutOrder) hasPreset(ctx context.Context, spec swarm.ServiceSpec) bool {
