@@ -43,6 +43,7 @@ func (b *backends) standing(r Record) condition.Standing {
 	}
 	if s.Traffic == condition.Serves {
 		s.Checks, s.AppUnhealthy = r.Checks(), c.App.Avoided()
+		s.Closed, s.Replaces = r.ClosedPools(), r.TakesOver()
 	}
 	if r.Preset && s.Traffic <= condition.Fallback {
 		s.Load = r.Load
@@ -219,7 +220,7 @@ func (b *backends) update(ctx context.Context, c *Container) {
 	c.mu.Unlock()
 }
 
-// updateStanding publishes a change of a task's load or of its checks for ejection. Nothing depends on its
+// updateStanding publishes a change of a task's load, ports or checks for ejection. Nothing depends on its
 // confirmation, and most such changes move no traffic. So it neither waits, nor ends the wait of an update.
 func (b *backends) updateStanding(ctx context.Context, c *Container) {
 	c.publishing.Lock()

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"satld/executor/internal/listening"
-	"satld/healthcheck"
+	"satld/executor/internal/record"
 	"satld/internal/host/sockets"
 	"satld/internal/model/condition"
 	"satld/internal/util/loop"
@@ -19,12 +19,16 @@ import (
 	"satld/traffic/resolver"
 )
 
-// The time before a task's published ports are compared with its sockets. It doubles, because on FreeBSD
+// The time before a task's published ports are compared with its sockets. It grows, because on FreeBSD
 // each comparison runs netstat(1).
 const (
 	firstPortCheck  = 2 * time.Second
 	closedPortCheck = 15 * time.Second // the longest while no port is open
 	openPortCheck   = time.Minute
+
+	// With the preset, traffic waits for a closed port to open. So the pause is a share of the time that it has taken so far.
+	quickPortCheck = 50 * time.Millisecond
+	portCheckShare = 10
 )
 
 // servesPorts reports whether clients of published ports may be sent to a task.
@@ -34,44 +38,63 @@ func servesPorts(r Record) bool {
 
 // watchPorts keeps Record.Closed up to date until ctx ends.
 func (r *run) watchPorts(ctx context.Context) {
-	rec := r.c.record()
-	var probed []uint16
-	for _, s := range rec.Probing().All() {
-		if s.Kind.Connects() && s.Action != healthcheck.None {
-			probed = append(probed, s.Port)
-		}
-	}
+	rec, begun := r.c.record(), time.Now()
 	// A probe that passes shows that its port is open, unless it may connect over IPv6.
 	dual := slices.ContainsFunc(r.networks.Attachments(rec.RuntimeID()), func(a network.Attachment) bool { return a.Addr6.IsValid() })
-	if !dual && !slices.ContainsFunc(rec.Ports, func(p redirect.Port) bool { return p.Proto != "tcp" || !slices.Contains(probed, p.Target) }) {
+	if !dual && !rec.HasUnprobedPort() {
 		return
 	}
-	udp := slices.ContainsFunc(rec.Ports, func(p redirect.Port) bool { return p.Proto == "udp" })
-	for wait, longest := firstPortCheck, openPortCheck; loop.Sleep(ctx, wait); wait = min(2*wait, longest) {
-		var closed *condition.Ports
-		err := withTimeout(ctx, sampleTimeout, func(ctx context.Context) error {
-			servers, err := r.probes.servers(ctx, rec, udp)
-			closed = listening.Compare(rec.Ports, probed, servers)
-			return err
-		})
+	wait := firstPortCheck
+	if rec.Preset {
+		wait = 0
+	}
+	for loop.Sleep(ctx, wait) {
+		closed, err := r.comparePorts(ctx, rec)
 		if errors.Is(err, errors.ErrUnsupported) {
+			r.recordPorts(ctx, record.SocketsUnreadable, nil)
 			return
-		} else if err != nil {
+		}
+		longest, age := openPortCheck, time.Since(begun)
+		if closed != nil && (!closed.Some || r.c.record().Closed == nil) {
+			longest = closedPortCheck
+		}
+		if wait = min(max(2*wait, firstPortCheck), longest); rec.Preset && closed != nil {
+			wait = min(max(age/portCheckShare, quickPortCheck), longest)
+		}
+		mayBeStarting := closed != nil && !closed.Some && age < firstPortCheck
+		if err != nil {
 			r.log.with(rec).Debug("cannot list ports of task", "err", err) // it may have just ended
-			continue
+		} else if !mayBeStarting {
+			r.recordPorts(ctx, record.SocketsCompared, closed)
 		}
-		before := r.c.record().Closed
-		if longest = openPortCheck; closed != nil {
-			if closed.Since = time.Now().UTC(); before != nil && before.Some == closed.Some {
-				closed.Since = before.Since
-			}
-			if !closed.Some || before == nil {
-				longest = closedPortCheck
-			}
+	}
+}
+
+// comparePorts returns the published ports of a task that are closed, or nil.
+func (r *run) comparePorts(ctx context.Context, rec Record) (*condition.Ports, error) {
+	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
+	defer cancel()
+	servers, err := r.probes.servers(ctx, rec, slices.ContainsFunc(rec.Ports, func(p redirect.Port) bool { return p.Proto == "udp" }))
+	if err != nil {
+		return nil, err
+	}
+	return listening.Compare(rec.Ports, rec.ProbedPorts(), servers), nil
+}
+
+// recordPorts records and publishes the result of a comparison, if it is new.
+func (r *run) recordPorts(ctx context.Context, known record.Sockets, closed *condition.Ports) {
+	before := r.c.record()
+	if closed != nil {
+		if closed.Since = time.Now().UTC(); before.Closed != nil && before.Closed.Some == closed.Some {
+			closed.Since = before.Closed.Since
 		}
-		if !reflect.DeepEqual(closed, before) && ctx.Err() == nil {
-			r.records.updateAsync(r.c, func(rec *Record) { rec.Closed = closed })
-		}
+	}
+	if known == before.Sockets && reflect.DeepEqual(closed, before.Closed) || ctx.Err() != nil {
+		return
+	}
+	r.records.updateAsync(r.c, func(rec *Record) { rec.Sockets, rec.Closed = known, closed })
+	if before.Preset {
+		r.backends.updateStanding(ctx, r.c)
 	}
 }
 

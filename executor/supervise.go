@@ -63,6 +63,7 @@ func (s *supervisor) supervise(c *Container, id string, health *healthNode) {
 			r.facts = facts
 			s.probes.judge.Reconsider(c.id)
 		}
+		r.noteStruggle(rec)
 		r.requestReplacement(rec)
 		select {
 		case <-changed:

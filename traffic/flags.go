@@ -14,11 +14,14 @@ type detail struct {
 	appUnhealthy bool
 	load         condition.Load
 	reach        condition.Reach
+	closed       condition.Closed
+	replaces     string
 }
 
 // Standing returns what is known about the backend.
 func (b Backend) Standing() condition.Standing {
 	s := condition.Standing{Stop: b.Stage.Stop(), AppUnhealthy: b.detail.appUnhealthy, Load: b.detail.load, Reach: b.detail.reach}
+	s.Closed, s.Replaces = b.detail.closed, b.detail.replaces
 	switch {
 	case !b.Process:
 		s.Traffic = condition.NoProcess
@@ -65,6 +68,7 @@ func (b Backend) With(s condition.Standing) Backend {
 	b.detail = detail{
 		withdrawn: s.Traffic == condition.Excluded && s.Stop == condition.Live,
 		inPenalty: s.Checks == condition.InPenalty, appUnhealthy: s.AppUnhealthy, load: s.Load, reach: s.Reach,
+		closed: s.Closed, replaces: s.Replaces,
 	}
 	return b
 }
@@ -85,7 +89,7 @@ func (b Backend) Decided(c condition.Choice) Backend {
 	switch {
 	case !c.Alive():
 		s.Traffic, s.Checks = condition.NoProcess, condition.ChecksPass
-	case c.Reason.OutOfReach():
+	case c.Reason.OutOfReach(), c.Reason.GivesWay():
 		s = s.Withheld()
 	case c.Named() && c.Load != condition.Calm:
 		s.Traffic, s.Checks = condition.Serves, condition.ChecksPass // the flags cannot say why it stays

@@ -240,6 +240,7 @@ func lastKnown(s Settings, o Observation, t Task) (condition.Standing, Verdict) 
 	default:
 		more := o.report.Remarks[id]
 		standing.Checks, standing.AppUnhealthy, standing.Load = o.report.checks(id), more.AppUnhealthy, more.Load
+		standing.Closed, standing.Replaces = more.Closed, more.Replaces
 	}
 	if standing.Traffic == condition.Standby {
 		verdict = Held

@@ -52,9 +52,11 @@ type Report struct {
 
 // remark is the rest of a task's condition.Standing.
 type remark struct {
-	InPenalty    bool           `json:",omitempty"`
-	AppUnhealthy bool           `json:",omitempty"`
-	Load         condition.Load `json:",omitempty"`
+	InPenalty    bool             `json:",omitempty"`
+	AppUnhealthy bool             `json:",omitempty"`
+	Load         condition.Load   `json:",omitempty"`
+	Closed       condition.Closed `json:",omitzero"`
+	Replaces     string           `json:",omitempty"`
 }
 
 // checks returns the result of a task's checks for ejection.
@@ -109,7 +111,7 @@ func reportOn(backends []traffic.Backend) Report {
 		if len(b.Listens) > 0 {
 			r.Listens = withEntry(r.Listens, b.TaskID, b.Listens)
 		}
-		more := remark{InPenalty: s.Checks == condition.InPenalty, AppUnhealthy: s.AppUnhealthy, Load: s.Load}
+		more := remark{InPenalty: s.Checks == condition.InPenalty, AppUnhealthy: s.AppUnhealthy, Load: s.Load, Closed: s.Closed, Replaces: s.Replaces}
 		if more != (remark{}) {
 			r.Remarks = withEntry(r.Remarks, b.TaskID, more)
 		}

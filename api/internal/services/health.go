@@ -214,7 +214,7 @@ func applyReports(h *satl.Health, known []satl.TaskHealth, observed func(taskID 
 
 // applyChoice adds to a row what this node has decided about the task, which the task's own node need not know.
 func applyChoice(t *satl.TaskHealth, c condition.Choice, unanswered bool) {
-	dependsOnOthers := c.Reason == condition.ReasonEjected || c.Reason == condition.ReasonAppUnhealthy
+	dependsOnOthers := c.Reason == condition.ReasonEjected || c.Reason == condition.ReasonAppUnhealthy || c.Reason.GivesWay()
 	switch {
 	case unanswered && c.LastResort():
 		t.Why += "; gets traffic as a last resort"

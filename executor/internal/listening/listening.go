@@ -14,12 +14,8 @@ import (
 	"satld/traffic/redirect"
 )
 
-const (
-	// most limits the lists of a report, which is part of the task's status.
-	most = 5
-	// shortestRange is how many consecutive ports count as a range, whose ports an application opens on demand.
-	shortestRange = 3
-)
+// shortestRange is how many consecutive ports count as a range, whose ports an application opens on demand.
+const shortestRange = 3
 
 // firstTemporary is where the ports begin that probably are not those of servers. Clients bind UDP sockets too.
 var firstTemporary = map[string]uint16{"tcp": 32768, "udp": 10000}
@@ -68,11 +64,11 @@ func Compare(published []redirect.Port, probed []uint16, servers []sockets.Serve
 		return cmp.Or(cmp.Compare(b.Bound, a.Bound), cmp.Compare(a.Proto, b.Proto), cmp.Compare(a.Published, b.Published))
 	})
 	r.Closed = slices.Compact(r.Closed)
-	r.Closed = r.Closed[:min(len(r.Closed), most)]
+	r.Closed = r.Closed[:min(len(r.Closed), condition.MostListed)]
 	for _, s := range servers {
 		port := s.Addr.Port()
 		spare := !targets[key{s.Proto, port}] && port < firstTemporary[s.Proto] && !(r.Some && slices.Contains(probed, port))
-		if spare && s.Proto == r.Closed[0].Proto && !s.Addr.Addr().IsLoopback() && len(r.Instead) < most && !slices.Contains(r.Instead, port) {
+		if spare && s.Proto == r.Closed[0].Proto && !s.Addr.Addr().IsLoopback() && len(r.Instead) < condition.MostListed && !slices.Contains(r.Instead, port) {
 			r.Instead = append(r.Instead, port)
 		}
 	}

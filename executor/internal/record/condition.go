@@ -60,7 +60,7 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 	}
 	c.Waived, c.Lasted = r.Live.Waived, r.Alone.Lasted
 	c.NoListener = r.NoListener // also during its stop, so that the order of its replacement stays
-	c.Starved = r.Starved
+	c.Starved, c.Struggled = r.Starved, r.Struggled
 	if r.AwaitsProof() {
 		r.addProof(&c)
 	}
@@ -87,6 +87,10 @@ func (r Record) addProof(c *condition.Condition) {
 	}
 	passesLate := r.Load == condition.Busy
 	c.Unconfirmed = c.Stop == condition.Live && r.Unconfirmed > 0 && !passesLate
+	c.Accepts = c.Stop == condition.Live && r.accepts()
+	if !r.Struggled {
+		c.Confirming = r.Confirming
+	}
 	if c.Stop == condition.Ended {
 		c.Ran = r.Finished.Sub(r.Started)
 	}

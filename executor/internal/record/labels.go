@@ -13,6 +13,7 @@ import (
 	"satld/internal/model/preset"
 	"satld/internal/model/replica"
 	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
 	"satld/swarmspec"
 )
 
@@ -35,6 +36,7 @@ func (r *Record) SetTaskLabels(labels map[string]string) {
 	r.Unready = labels[LabelReady] == "false"
 	r.Canary = swarmspec.CanaryTraffic(labels[swarmspec.LabelCanary])
 	r.InRollout = labels[labelRollout] != "" && labels[labelProven] == ""
+	r.Replaces = labels[taskstate.LabelReplaces]
 	r.Restarts = int(restart.TallyOf(labels).Count)
 }
 

@@ -108,6 +108,12 @@ type Record struct {
 
 	Canary swarmspec.CanaryTraffic `json:",omitempty"` // until its task is promoted
 
+	// These are about the proof of its release.
+	Replaces   string        `json:",omitempty"` // see taskstate.Rollout
+	Struggled  bool          `json:",omitempty"` // see condition.Condition
+	FirstPass  time.Time     `json:"-"`          // of the probe that was the last to pass
+	Confirming time.Duration `json:"-"`          // see condition.Condition
+
 	// Live is the verdict of its first or only probe, and Ready that of a readiness probe beside it.
 	Live, Ready Verdict            `json:",omitzero"`
 	Outage      condition.Outage   `json:",omitzero"`  // that excuses its failures; an ended run keeps its last one
@@ -118,6 +124,7 @@ type Record struct {
 	Overload    condition.Overload `json:",omitempty"`
 	App         condition.App      `json:",omitzero"`
 	Closed      *condition.Ports   `json:",omitempty"` // its published ports that accept no clients
+	Sockets     Sockets            `json:",omitempty"` // what is known of Closed
 	NoListener  bool               `json:",omitempty"` // see condition.Condition
 
 	// These explain what is wrong with a run.
@@ -184,6 +191,7 @@ func (r *Record) EndRun() {
 	r.InPenalty, r.LostPort, r.App = false, 0, condition.App{}
 	r.KeepsFailing, r.Pinned, r.Load, r.Overload = false, false, condition.Calm, condition.NoOverload
 	r.Signal, r.SignalAt, r.Closed, r.NoListener = 0, time.Time{}, nil, false
+	r.Sockets, r.FirstPass, r.Confirming = SocketsUnseen, time.Time{}, 0
 	r.Redirect, r.OOMKills, r.FileLimit, r.Defect, r.Space, r.Starved = 0, 0, 0, nil, nil, false
 }
 

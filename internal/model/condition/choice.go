@@ -15,8 +15,8 @@ type Choice struct {
 	Replaced bool
 	// BesideCalm is set if the task shows signs of load, and an endpoint that passes shows none.
 	BesideCalm bool
-	// Yields has the pools in which an endpoint gives way to better tasks. Only tasks of different versions
-	// differ in their pools, so it is usually nil.
+	// Yields has the pools in which an endpoint gives way to better tasks. It is usually nil, because tasks
+	// differ in their pools only if they have different versions or closed ports.
 	Yields []Pool
 	// Keeps has the pools in which a task stays although it is left out, because they have no other.
 	Keeps []Pool
@@ -98,7 +98,9 @@ var reasonTexts = [...]string{
 	ReasonNodeDown:     "node is down",
 	ReasonNodeSilent:   "node does not answer",
 	ReasonNoPath:       "no data path to its node",
+	ReasonPortClosed:   "its port is closed",
 	ReasonEjected:      "ejected",
+	ReasonSucceeded:    "its successor serves",
 	ReasonAppUnhealthy: "application is unhealthy on its node",
 }
 

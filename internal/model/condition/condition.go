@@ -51,6 +51,12 @@ type Condition struct {
 	// These are only set with the preset, from the task's first pass until its rollout has proven it.
 	Unconfirmed bool          `json:",omitzero"` // a probe has passed only once, or has failed since its last pass
 	Ran         time.Duration `json:",omitzero"` // until its process ended
+	Accepts     bool          `json:",omitzero"` // it has passed a probe or listens on a published port, and Ports is known
+	Confirming  time.Duration `json:",omitzero"` // from its first pass to its second, unless it has Struggled
+
+	// Struggled means that a task with the preset has failed a probe or a check, or has shown signs of load, between its
+	// first pass and its proof.
+	Struggled bool `json:",omitzero"`
 
 	// These only give notes in the service's status.
 	Redirect int  `json:",omitzero"` // the HTTP status of a redirect on which a probe passes

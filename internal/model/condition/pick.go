@@ -28,7 +28,9 @@ const (
 	ReasonNodeSilent // its daemon misses polls, or its machine is or was away
 	ReasonNoPath     // its node answers, but packets get lost in the overlay network
 
+	ReasonPortClosed   // it does not listen where other tasks do
 	ReasonEjected      // it fails the frequent checks, or is in its penalty time
+	ReasonSucceeded    // its successor in a rollout serves
 	ReasonAppUnhealthy // its application is unhealthy on its node; this affects only published ports
 )
 
@@ -43,7 +45,9 @@ func Pick(tasks []Candidate) []Choice {
 	}
 	keepBest(tasks, choices)
 	preferBusy(choices)
+	preferListening(tasks, choices)
 	eject(tasks, choices)
+	preferSuccessors(tasks, choices)
 	avoidUnhealthyApps(tasks, choices)
 	moveClients(choices)
 	fillEmptyPools(tasks, choices)
@@ -288,7 +292,7 @@ func avoidUnhealthyApps(tasks []Candidate, choices []Choice) {
 	left := picked(choices)
 	covered := make(map[Pool]bool)
 	for _, i := range left {
-		if tasks[i].Standing != (Standing{}) {
+		if !tasks[i].spotless() {
 			continue
 		}
 		for _, p := range tasks[i].Member.Pools() {

@@ -4,6 +4,7 @@ package condition
 
 import (
 	"fmt"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -17,6 +18,8 @@ import (
 type pools []Pool
 
 func (p pools) Pools() []Pool { return p }
+
+var https = Pool{Proto: "tcp", Port: netip.AddrPortFrom(netip.Addr{}, 443)}
 
 // quirks are the words in which the tests describe a task. Without any, it serves.
 var quirks = map[string]func(*Candidate){
@@ -41,6 +44,12 @@ var quirks = map[string]func(*Candidate){
 	"small-mtu":   func(c *Candidate) { c.Reach.Path = datapath.Large },
 	"no-path":     func(c *Candidate) { c.Reach.Path = datapath.All },
 	"no-address":  func(c *Candidate) { c.Reach.NoAddress = true },
+	"successor":   func(c *Candidate) { c.Replaces = "old" },
+	"old":         func(c *Candidate) { c.ID = "old" },
+	"deaf":        func(c *Candidate) { c.Closed.Extent = AllPools },
+	"closed":      func(c *Candidate) { c.Closed.Extent = AllPorts },
+	"two-ports":   func(c *Candidate) { c.Member = pools{{NetworkID: "all"}, {Proto: "tcp"}, https} },
+	"no-https":    func(c *Candidate) { c.Closed.Listed[0].Number = https.Port.Port() },
 	"own-network": func(c *Candidate) { c.Member = pools{{NetworkID: "all"}, {Proto: "tcp"}, {NetworkID: "other"}} },
 	"apart":       func(c *Candidate) { c.Member = pools{{NetworkID: "other"}} },
 	"own-port":    func(c *Candidate) { c.Member = pools{{NetworkID: "all"}, {Proto: "tcp"}, {Proto: "udp"}} },
@@ -212,7 +221,9 @@ func TestPickMovesClients(t *testing.T) {
 func TestPickProperties(t *testing.T) {
 	var words []string
 	for word := range quirks {
-		words = append(words, word)
+		if word != "old" { // IDs are unique, and such a task is left out although nothing is wrong with it
+			words = append(words, word)
+		}
 	}
 	slices.Sort(words)
 	description := rapid.Map(rapid.SliceOfN(rapid.SampledFrom(words), 0, 3), func(w []string) string { return strings.Join(w, " ") })

@@ -2,10 +2,15 @@
 
 package condition
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
-// Ports describes the published ports of a running task at which nothing accepts clients. It changes no
-// traffic, and is never modified.
+// MostListed limits the lists of Ports, which are part of a task's status.
+const MostListed = 5
+
+// Ports describes the published ports of a running task at which nothing accepts clients. It is never modified.
 type Ports struct {
 	Closed []ClosedPort // the first few
 	Since  time.Time    // when the task's node first found any closed
@@ -31,3 +36,52 @@ const (
 	Loopback
 	IPv6Only
 )
+
+// Closed is the set of pools in which a task would refuse its clients. Unlike Ports, it can be compared, as a Standing must be.
+type Closed struct {
+	Extent Extent           `json:",omitzero"`
+	Listed [MostListed]Port `json:",omitzero"`
+}
+
+// Extent says which pools are closed.
+type Extent int8
+
+// The extents. Nodes exchange the numbers.
+const (
+	ListedPorts Extent = iota
+	AllPorts
+	AllPools // also its networks
+)
+
+// Port is a published TCP or UDP port.
+type Port struct {
+	UDP    bool   `json:",omitzero"`
+	Number uint16 `json:",omitzero"`
+}
+
+// Set returns the closed ports as a set. p may be nil.
+func (p *Ports) Set() (c Closed) {
+	if p == nil {
+		return c
+	}
+	if !p.Some {
+		return Closed{Extent: AllPorts}
+	}
+	for i, port := range p.Closed[:min(len(p.Closed), MostListed)] {
+		c.Listed[i] = Port{UDP: port.Proto == "udp", Number: port.Published}
+	}
+	return c
+}
+
+// Has reports whether a pool is closed.
+func (c Closed) Has(p Pool) bool {
+	if p.NetworkID != "" {
+		return c.Extent == AllPools
+	}
+	return c.HasPort(Port{UDP: p.Proto == "udp", Number: p.Port.Port()})
+}
+
+// HasPort reports whether a published port is closed.
+func (c Closed) HasPort(p Port) bool {
+	return c.Extent != ListedPorts || p.Number != 0 && slices.Contains(c.Listed[:], p)
+}

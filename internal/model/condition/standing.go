@@ -37,7 +37,13 @@ type Standing struct {
 	// AppUnhealthy is set if its service follows the health of its application, and that is unhealthy on its node.
 	AppUnhealthy bool
 	Reach        Reach
+	Closed       Closed // always empty without the preset
+	// Replaces is the Candidate.ID of the task whose traffic it takes over in a rollout, or "".
+	Replaces string
 }
+
+// spotless reports whether a task serves, and nothing is known against it.
+func (s Standing) spotless() bool { return s == Standing{Replaces: s.Replaces} }
 
 // Traffic is which connections a task's own condition allows.
 type Traffic int8
@@ -62,6 +68,7 @@ func (t Traffic) Wanted() bool { return t == Serves || t == Standby }
 func (s Standing) Withheld() Standing {
 	if s.Traffic.Passed() {
 		s.Traffic, s.Checks, s.Load = Excluded, ChecksPass, Calm
+		s.Closed, s.Replaces = Closed{}, ""
 	}
 	return s
 }

@@ -28,6 +28,7 @@ const (
 	LabelReason   = "satl.rollout.reason"
 	LabelCanary   = "satl.rollout.canary"
 	labelPromoted = "satl.rollout.promoted"
+	LabelReplaces = "satl.rollout.replaces"
 
 	LabelStopped   = "satl.stopped"
 	LabelGranted   = "satl.replace.granted"
@@ -131,6 +132,8 @@ func (s *State) decode(key, value string) {
 		s.Rollout.Canary = Canary(value)
 	case labelPromoted:
 		s.Rollout.PromotedAt = parseTime(value)
+	case LabelReplaces:
+		s.Rollout.Replaces = value
 
 	case LabelStopped:
 		s.Stop.OrderedAt = parseTime(value)
@@ -227,6 +230,7 @@ func (s *State) encode() []label {
 		optional(LabelReason, s.Rollout.FailureReason),
 		optional(LabelCanary, string(s.Rollout.Canary)),
 		optional(labelPromoted, formatTime(s.Rollout.PromotedAt)),
+		optional(LabelReplaces, s.Rollout.Replaces),
 
 		optional(LabelStopped, formatTime(s.Stop.OrderedAt)),
 		optional(LabelGranted, formatTime(s.Stop.GrantedAt)),

@@ -65,9 +65,9 @@ var releasedLabels = map[string]string{
 	"satl.placement.refusals": "34",
 	"satl.placement.in-place": "true",
 	// 0.7.0
-	"satl.restart.lasted": "true",
-	// after 0.7.0
+	"satl.restart.lasted":     "true",
 	"satl.restart.excused-by": "migrate",
+	"satl.rollout.replaces":   "old",
 }
 
 var releasedState = State{
@@ -78,7 +78,7 @@ var releasedState = State{
 	},
 	Rollout: Rollout{
 		ID: "2026-03-04T05:00:00Z/42", ProvenAt: at(2), FailedIn: "2026-03-04T04:00:00Z/41", FailureReason: "still starting after 1m",
-		Canary: "none", PromotedAt: at(9),
+		Canary: "none", PromotedAt: at(9), Replaces: "old",
 	},
 	Stop:      Stop{OrderedAt: at(3), GrantedAt: at(4), Misplaced: true, Evicted: true},
 	Drain:     Drain{Since: at(6), StandInFailedAt: at(7), StandInError: "its node became unavailable", Stays: true, StandsInFor: "drained", Relocated: true},

@@ -84,6 +84,8 @@ type Rollout struct {
 	Canary Canary
 	// PromotedAt is set on a canary that was healthy at its promotion. It needs no monitoring window.
 	PromotedAt time.Time
+	// Replaces is the ID of the old task that leaves traffic while this one serves. It is set until that has ended.
+	Replaces string
 }
 
 // Canary is the kind of a canary, with the values of swarmspec.CanaryTraffic.
