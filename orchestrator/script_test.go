@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/condition"
 )
 
 // The simulated cluster: a real store behind a proposer that fails on demand,
@@ -23,7 +25,8 @@ type script struct {
 	code     int32
 	stop     time.Duration // time from the order to stop until it ends
 
-	pid int // reported while it starts, as in a stack
+	pid  int                  // reported while it starts, as in a stack
+	runs *condition.Condition // reported once it runs; may be nil
 }
 
 // good returns the script of a task that starts in a second and keeps running.

@@ -167,6 +167,9 @@ func (s *sim) step(t *api.Task) time.Duration {
 		due = b.at.Add(b.script.start)
 		status.State, status.Message = api.TaskStateRunning, "started"
 		status.Err = standby(t)
+		if b.script.runs != nil && status.Err == "" {
+			b.script.runs.Put(status)
+		}
 	case t.Status.State == api.TaskStateRunning && t.Status.Err != standby(t) && (t.Status.Err == "" || strings.Contains(t.Status.Err, condition.TextStandby)):
 		due, status.Err = now, standby(t)
 	case b.script.lives == 0:

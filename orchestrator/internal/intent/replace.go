@@ -200,12 +200,29 @@ func (r Replace) placingStep(s *snapshot.Snapshot) (step, time.Time) {
 	if !s.PresetChose(facts.UpdateOrder) {
 		return stepPlace, time.Time{}
 	}
-	freesRoom := slices.ContainsFunc(s.Slots, func(sl *snapshot.Slot) bool { return len(sl.Stopping) > 0 })
-	worthWaiting := freesRoom || len(s.Progress()) == 1
+	worthWaiting := freesRoom(s) || len(s.Progress()) == 1
 	if until := task.CreatedAt(r.Next.Task).Add(roomPatience); worthWaiting && until.After(s.Now) {
 		return stepPlace, until
 	}
 	return stepShareRoom, time.Time{}
+}
+
+// freesRoom reports whether an old task of the service is stopping, or the tasks of a wave can take turns at the room for one more.
+func freesRoom(s *snapshot.Snapshot) bool {
+	if slices.ContainsFunc(s.Slots, func(sl *snapshot.Slot) bool { return len(sl.Stopping) > 0 }) {
+		return true
+	}
+	return s.InWaves() && slices.ContainsFunc(s.Progress(), fitsBesideOld)
+}
+
+// fitsBesideOld reports whether the new task of a slot has room of its own, or had that until its proof stopped the old one.
+func fitsBesideOld(p *snapshot.Progress) bool {
+	if p.New == nil || !task.Occupies(p.New.Task) || p.New.WaitsInPlace() {
+		return false
+	}
+	own := &p.New.State.Rollout
+	stoppedByProof := func(t *snapshot.Task) bool { return own.Proven() && t.State.Stop.OrderedAt.Equal(own.ProvenAt) }
+	return len(p.Old) > 0 || p.Tasks.Any(stoppedByProof)
 }
 
 // Proven reports whether the successor has served for its window without a break. If it is on its way, at is when it will have.
@@ -227,10 +244,11 @@ func (r Replace) Proven(s *snapshot.Snapshot) (proven bool, at time.Time) {
 	if !watched || t.State.Rollout.Promoted() {
 		return true, time.Time{}
 	}
-	if condition.Of(t.Task).Unconfirmed {
+	c := condition.Of(t.Task)
+	if c.Unconfirmed || t.AwaitsPort() {
 		return false, time.Time{}
 	}
-	if at = loop.Later(task.Since(t.Task), s.Stepped).Add(window); at.After(s.Now) {
+	if at = loop.Later(task.Since(t.Task).Add(-c.Confirming), s.Stepped).Add(window); at.After(s.Now) {
 		return false, at
 	}
 	return true, time.Time{}
@@ -252,7 +270,7 @@ func (r Replace) window(s *snapshot.Snapshot) (window time.Duration, watched boo
 	const share = 10 // so that a long update delay does not use up the deadline of a drain
 	switch r.Cause.Rules().Window {
 	case cause.RolloutWindow:
-		return s.Rollout.Config.Window, true
+		return s.Rollout.Config.Window, !r.Next.FollowsProof(r.Old)
 	case cause.DrainWindow:
 		return min(s.Updates.Window, view.DrainLimit(r.Old[0].Node)/share), true
 	case cause.WhileOldServes:

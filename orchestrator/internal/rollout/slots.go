@@ -34,6 +34,7 @@ func advance(s *snapshot.Snapshot) (intents []intent.Intent) {
 			continue
 		}
 		if !p.AwaitsProof() {
+			intents = append(intents, forgetPredecessor(p)...)
 			continue
 		}
 		r := replacing(s, p)
@@ -43,6 +44,16 @@ func advance(s *snapshot.Snapshot) (intents []intent.Intent) {
 		intents = append(intents, r)
 	}
 	return intents
+}
+
+// forgetPredecessor clears Rollout.Replaces once that task has ended, so that nodes no longer tell each other about it.
+func forgetPredecessor(p *snapshot.Progress) []intent.Intent {
+	if p.New == nil || p.New.State.Rollout.Replaces == "" || len(p.Stopping) > 0 {
+		return nil
+	}
+	d := p.New.Edit()
+	d.State.Rollout.Replaces = ""
+	return []intent.Intent{intent.Update("old task has ended", d)}
 }
 
 // replacing returns the replacement in a slot.
@@ -159,7 +170,8 @@ func startSlots(s *snapshot.Snapshot) (intents []intent.Intent) {
 		}
 	}
 	sortByUrgency(waiting, s.LastInNetworks())
-	free := max(s.Rollout.Config.AtATime()-inFlight-len(urgent), 0)
+	free, next := freePlaces(s, inFlight+len(urgent))
+	intents = append(intents, intent.Wait(next))
 	for _, p := range append(urgent, waiting[:min(len(waiting), free)]...) {
 		intents = append(intents, startSlot(s, p))
 	}
@@ -186,6 +198,9 @@ func sortByUrgency(slots []*snapshot.Progress, needed snapshot.List) {
 func startSlot(s *snapshot.Snapshot, p *snapshot.Progress) intent.Replace {
 	r := replacing(s, p)
 	r.Create = s.NewTask(p.Key)
+	if s.HasPreset() && s.Rollout.Overlaps && !s.Canaries.Holds && len(p.Old) > 0 {
+		r.Create.State.Rollout.Replaces = cmp.Or(p.Old.First(isDependable), p.Old.Fittest()).ID
+	}
 	stillWaits := len(p.Last().State.Awaits) > 0
 	if stillWaits || s.Migration || specs.EndsByDesign(s.Service, s.View.Tasks) {
 		s.Hold(r.Create)

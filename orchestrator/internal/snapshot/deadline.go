@@ -85,6 +85,10 @@ func (t *Task) ownStartDeadline(earliest time.Time) (at time.Time, limit time.Du
 		begin, limit = since, task.StartBound(t.Task)
 	case c.Unhealthy(), c.Unconfirmed && t.Sound():
 		begin, limit = since, task.WithdrawnLimit
+	case t.AwaitsPort() && c.Accepts: // its probe says that it has started
+		begin, limit = since, task.StartLimit
+	case t.AwaitsPort():
+		begin, limit = since, task.ListenLimit
 	default:
 		return time.Time{}, 0
 	}

@@ -56,6 +56,8 @@ type Snapshot struct {
 	Quorum func() Quorum
 	// ProbeFit returns the most that any task knows about the probe of the image.
 	ProbeFit func() facts.Fit
+	// InWaves reports whether the rollout has proven its release, so that further tasks need no window. See pace.go.
+	InWaves func() bool
 	// lasted reports whether the service has turned out to be a server. See facts.BriefRun.
 	lasted func() bool
 	// lastArrival returns when the dependencies of the service were up, or will be at the latest.
@@ -86,6 +88,7 @@ func New(v view.View, now time.Time) *Snapshot {
 	}
 	s.Progress, s.Relied, s.Quorum = sync.OnceValue(s.findProgress), sync.OnceValues(s.findRelied), sync.OnceValue(s.findQuorum)
 	s.ProbeFit, s.lastArrival = sync.OnceValue(s.findProbeFit), sync.OnceValue(s.findLastArrival)
+	s.InWaves = sync.OnceValue(s.findInWaves)
 	s.lasted = sync.OnceValue(func() bool { return revision.Read(s.Tx, s.Service).Current().Lasted })
 
 	// Roles depend on the rollout, and the choice of surplus slots depends on roles.

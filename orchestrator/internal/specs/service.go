@@ -95,6 +95,7 @@ func Fallback(s *api.Service, h revision.History) (*api.ServiceSpec, *api.Versio
 type Config struct {
 	Parallelism int // 0 means all slots at a time
 	Window      time.Duration
+	Delayed     bool // it has a delay between slots, which is part of Window
 	StartFirst  bool
 	Action      api.UpdateConfig_FailureAction
 	Ratio       float32
@@ -118,6 +119,7 @@ func configOf(c, unset *api.UpdateConfig) Config {
 		Parallelism: int(min(c.Parallelism, 1<<30)),
 		// A delay longer than the monitoring period would hide failures (case update-2).
 		Window:     max(restart.Duration(c.Monitor, restart.Duration(unset.Monitor, 0)), c.Delay),
+		Delayed:    c.Delay > 0,
 		StartFirst: c.Order == api.UpdateConfig_START_FIRST,
 		Action:     c.FailureAction,
 		Ratio:      c.MaxFailureRatio,

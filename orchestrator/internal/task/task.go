@@ -22,6 +22,9 @@ import (
 	"satld/swarmspec"
 )
 
+// ListenLimit is how long a new task without a probe may take to open a published port. It is the preset's start limit.
+const ListenLimit = 5 * time.Minute
+
 // ClockSkew is how far a node's clock may differ from the leader's before its timestamps are ignored.
 const ClockSkew = time.Minute
 
@@ -232,6 +235,9 @@ func Overdue(t *api.Task, limit time.Duration) string {
 	}
 	if condition.Of(t).Unconfirmed && t.Status.Err == "" {
 		return text + ": it has not passed its probes again"
+	}
+	if ports := condition.Of(t).Ports; ports != nil && len(ports.Closed) > 0 && t.Status.Err == "" {
+		return fmt.Sprintf("it does not listen on port %d after %s", ports.Closed[0].Target, ShortDuration(limit))
 	}
 	if detail := cmp.Or(t.Status.Err, t.Status.Message); detail != "" {
 		text += ": " + detail

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package rollout
+
+import (
+	"time"
+
+	"satld/internal/model/facts"
+	"satld/internal/util/loop"
+	"satld/orchestrator/internal/snapshot"
+)
+
+// waveShare limits a wave to that part of the replicas, rounded up.
+const waveShare = 4
+
+// freePlaces returns how many further slots may begin beside some that are in flight, and when time alone may change that.
+//
+// In waves, an old task keeps its place until it has ended, because it still holds memory and connections. But a slow
+// stop must not make a rollout slower than it is without waves, where one slot begins in each window.
+//
+// For example, 20 replicas have 5 places. If 2 slots are in flight and 2 old tasks are stopping, one slot begins. If
+// 5 old tasks take an hour to finish their work, one slot begins every 15 s.
+func freePlaces(s *snapshot.Snapshot, inFlight int) (free int, next time.Time) {
+	if !s.InWaves() {
+		return max(s.Rollout.Config.AtATime()-inFlight, 0), time.Time{}
+	}
+	places := (len(s.Progress()) + waveShare - 1) / waveShare
+	chosen := s.Rollout.Config.Parallelism != 1 || facts.OneByOne(s.Service.Spec.Annotations.Labels)
+	if chosen {
+		places = s.Rollout.Config.AtATime()
+	}
+	free = places - inFlight
+	var lastStop time.Time
+	for _, sl := range s.Slots {
+		for _, t := range sl.Stopping {
+			free, lastStop = free-1, loop.Later(lastStop, t.State.Stop.OrderedAt)
+		}
+	}
+	if free > 0 || inFlight > 0 {
+		return max(free, 0), time.Time{}
+	}
+	patience := s.Rollout.Config.Window
+	isOwnStop := !lastStop.Before(s.Rollout.StartedAt) // a rollback does not wait for the stops of its update
+	if isOwnStop && s.Now.Sub(lastStop).Abs() < patience {
+		return 0, lastStop.Add(patience)
+	}
+	if chosen {
+		return places, time.Time{}
+	}
+	return 1, time.Time{}
+}

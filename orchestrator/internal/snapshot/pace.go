@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package snapshot
+
+import (
+	"slices"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/condition"
+	"satld/internal/model/facts"
+	"satld/internal/model/revision"
+)
+
+// This file decides which new tasks need a window. With the preset, a rollout proves its release, and not each replica.
+//
+// For example, six replicas are updated. The first new task serves for the whole window. The other five are then proven
+// as soon as they accept clients. If the first one was overloaded while it warmed up, each of them gets the window too.
+
+func (s *Snapshot) findInWaves() bool {
+	if !s.provesOnce() {
+		return false
+	}
+	proven := false
+	for _, p := range s.Progress() {
+		if p.New == nil || p.New.State.Rollout.ID != s.Rollout.ID {
+			continue
+		}
+		if p.New.isTroubled() {
+			return false
+		}
+		proven = proven || p.New.State.Rollout.Proven() && p.New.Serves()
+	}
+	return proven || s.Rollout.IsRollback() && s.returnsToCompleted()
+}
+
+// provesOnce reports whether the preset has chosen the rollout's window, and tasks are replaced without a gap.
+func (s *Snapshot) provesOnce() bool {
+	window := facts.UpdateMonitor
+	if s.Rollout.IsRollback() {
+		window = facts.RollbackMonitor
+	}
+	if !s.Rollout.Active() || s.Canaries.Holds || !s.PresetChose(window) || s.Rollout.Config.Delayed {
+		return false
+	}
+	return s.Rollout.Overlaps && !s.HasMembers()
+}
+
+// isTroubled reports whether a new task gives reason to doubt that a service can afford more of them at once.
+func (t *Task) isTroubled() bool {
+	c := condition.Of(t.Task)
+	return t.Runs() && (c.Struggled || c.Unhealthy() || c.Overload != condition.NoOverload) || t.State.Rollout.Failed()
+}
+
+// returnsToCompleted reports whether the service's spec is that of a revision whose rollout has completed.
+func (s *Snapshot) returnsToCompleted() bool {
+	h := revision.Read(s.Tx, s.Service)
+	return slices.ContainsFunc(h, func(r revision.Revision) bool {
+		return r.Outcome == revision.Completed && revision.Same(r.Spec, &s.Service.Spec)
+	})
+}
+
+// FollowsProof reports whether a sound successor needs no window. old are the tasks that it replaces.
+func (t *Task) FollowsProof(old List) bool {
+	followsGap := len(old) == 0 && t.s.Rollout.Updating() // as when the preset's order has given way
+	if !t.s.InWaves() || followsGap || mustStopFirst(t) || t.LacksPortOf(old) {
+		return false
+	}
+	hasNoClients := old.Any(func(o *Task) bool { return condition.Of(o.Task).NoListener })
+	return hasNoClients || condition.Of(t.Task).Accepts
+}
+
+// LacksPortOf reports whether a task does not listen on a published port on which one of some others serves.
+func (t *Task) LacksPortOf(others List) bool {
+	closed := condition.Of(t.Task).Ports.Set()
+	if closed == (condition.Closed{}) {
+		return false
+	}
+	return others.Any(func(o *Task) bool {
+		if !o.Serves() {
+			return false
+		}
+		alsoClosed := condition.Of(o.Task).Ports.Set()
+		return publishes(o, func(p condition.Port) bool { return closed.HasPort(p) && !alsoClosed.HasPort(p) })
+	})
+}
+
+func publishes(t *Task, matches func(condition.Port) bool) bool {
+	return t.Endpoint != nil && slices.ContainsFunc(t.Endpoint.Ports, func(p *api.PortConfig) bool {
+		return matches(condition.Port{UDP: p.Protocol == api.ProtocolUDP, Number: uint16(p.PublishedPort)}) //nolint:gosec // the API limits ports
+	})
+}
+
+// AwaitsPort reports whether a new task with the preset listens on none of its published ports, while its
+// predecessor does. Stopping that would be an outage.
+func (t *Task) AwaitsPort() bool {
+	if t.State.Rollout.Replaces == "" || !t.Unproven() || !t.Runs() {
+		return false
+	}
+	ports := condition.Of(t.Task).Ports
+	return ports != nil && !ports.Some && t.LacksPortOf(t.Slot.Live.Without(t))
+}
