@@ -175,6 +175,8 @@ type Problem struct {
 	Job string `json:",omitempty"`
 	// OtherPorts are the first few ports on which the task listens instead, for the kind "published-port".
 	OtherPorts []uint16 `json:",omitempty"`
+	// Deploy names the deploy that has brought the task a short time ago, and the command that undoes it. Advice begins with it.
+	Deploy string `json:",omitempty"`
 	// Tentative means that it may be no more than a slow start. The service can still be down, after a minute without a serving task.
 	Tentative bool `json:",omitempty"`
 

@@ -2663,6 +2663,9 @@ components:
           type: array
           description: the last lines of the task's log
           items: {type: string}
+        Deploy:
+          type: string
+          description: Deploy names the deploy that has brought the task a short time ago, and the command that undoes it. Advice begins with it.
         Evidence:
           anyOf: [{type: array, items: {type: string}}, {type: "null"}]
           description: observations, one line each; they quote the probe's output

@@ -51,9 +51,10 @@ type Input struct {
 	IgnoredLabels []string          // warnings about misspelled ones
 	Undone        uint64            // see undoneRevision
 
-	neighbours neighbours // see readNeighbours
-	hidden     bool       // see hiddenFromPeers
-	local      bool       // made from this node's containers, which lack most of the spec
+	neighbours neighbours   // see readNeighbours
+	recent     recentDeploy // see readRecentDeploy
+	hidden     bool         // see hiddenFromPeers
+	local      bool         // made from this node's containers, which lack most of the spec
 }
 
 // Record is the record of a failed deploy.
@@ -149,6 +150,8 @@ func Of(in Input) satl.Diagnosis {
 	in.adviseOnOverlap(d.LastFailure)
 	in.adviseOnOverlap(d.Problem)
 	in.adviseAfterRollback(d)
+	in.blameDeploy(d.Problem)
+	in.blameDeploy(d.LastFailure)
 	d.Summary = in.summary(d, completed)
 	if d.Job {
 		d.Serving, d.Stable, d.Desired = 0, 0, 0

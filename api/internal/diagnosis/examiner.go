@@ -116,7 +116,7 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 			in.Jobs, in.Needs = in.awaitedJobs(tx), needs(tx, svc)
 			in.hidden = in.hiddenFromPeers(storepeek.EachService(tx))
 			in.neighbours = in.readNeighbours(tx)
-			in.Undone = undoneRevision(tx, svc)
+			in.Undone, in.recent = undoneRevision(tx, svc), in.readRecentDeploy(tx)
 			in.Required, in.IgnoredLabels = requiredBy(tx, svc), x.ignoredLabels(svc)
 			in.lookAtOthers(tx, coming)
 			for _, job := range in.Jobs {

@@ -5,6 +5,7 @@ package incident
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -87,6 +88,7 @@ func (j *journal) recordCrashes(d satl.Diagnosis, c crashes) {
 	}
 	e = j.incidentOfCrash(e, first)
 	e.note(f)
+	e.noteDeploy(c.why)
 	e.Stack, e.Job = d.Stack, d.Job
 	if e.Counted == nil {
 		e.Counted = map[string]time.Time{}
@@ -108,10 +110,14 @@ func (j *journal) repeatedCrashes(services []satl.Diagnosis) (all sightings) {
 		if e == nil || e.Kind != satl.FindingCrashes || j.now.Sub(e.LastCrash) >= recurrence {
 			continue
 		}
-		if deploy := j.last(key{e.Subject, topicDeploy}); deploy != nil && deploy.Start.After(e.LastCrash) {
+		deploy := j.last(key{e.Subject, topicDeploy})
+		if deploy != nil && deploy.Start.After(e.LastCrash) {
 			continue
 		}
 		f := satl.Finding{Subject: e.Subject, Incident: e.id(), Since: e.Start, Advice: "`satl status " + d.Name + "` has the last failure, with its log."}
+		if undone := deploy != nil && deploy.Deploy.Rollback; !undone {
+			f.Advice = strings.TrimSpace(e.AfterDeploy + " " + f.Advice)
+		}
 		if n := len(e.Causes); n > 0 {
 			f.Problem, f.Cause = e.Causes[n-1].Problem, e.Causes[n-1].Text
 		}

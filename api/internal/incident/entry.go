@@ -36,6 +36,8 @@ type entry struct {
 	Job    bool   `json:",omitempty"`
 	Kind   satl.FindingKind
 	Causes []satl.Cause `json:",omitempty"`
+	// AfterDeploy is the last satl.Problem.Deploy. It is shown after the causes, however many there are.
+	AfterDeploy string `json:",omitempty"`
 
 	Start        time.Time
 	End          time.Time `json:",omitzero"`
@@ -114,6 +116,13 @@ func (e *entry) note(f satl.Finding) {
 	}
 }
 
+// noteDeploy keeps the deploy that a problem names. p may be nil.
+func (e *entry) noteDeploy(p *satl.Problem) {
+	if p != nil && p.Deploy != "" {
+		e.AfterDeploy = Line(p.Deploy)
+	}
+}
+
 func (e *entry) hasCause(text string) bool {
 	gist := Gist(Line(text))
 	return slices.ContainsFunc(e.Causes, func(c satl.Cause) bool { return Gist(c.Text) == gist })
@@ -130,8 +139,12 @@ func Line(text string) string {
 
 // shown returns the entry as clients get it.
 func (e *entry) shown(now time.Time) satl.Incident {
+	causes := e.Causes
+	if e.AfterDeploy != "" {
+		causes = append(slices.Clone(causes), satl.Cause{Text: e.AfterDeploy})
+	}
 	return satl.Incident{
-		ID: e.id(), Subject: e.Subject, Stack: e.Stack, Kind: e.Kind, Title: e.title(now), Causes: e.Causes,
+		ID: e.id(), Subject: e.Subject, Stack: e.Stack, Kind: e.Kind, Title: e.title(now), Causes: causes,
 		Start: e.Start, End: e.End, Times: e.Times, Duration: e.Active.read(now), Downtime: e.Down.read(now),
 		Crashes: e.Crashes, Revision: e.Deploy.Number,
 	}

@@ -165,6 +165,7 @@ func (j *journal) recordSighting(s Sighting, d *satl.Diagnosis, o observation) *
 	e := j.ongoing(key{s.Subject, s.topic}, s.Finding)
 	if d != nil && d.Problem != nil {
 		e.weigh(s.Finding, d.Problem.Tentative)
+		e.noteDeploy(d.Problem)
 	}
 	e.note(s.Finding)
 	if d != nil {

@@ -371,3 +371,21 @@ func TestUnreadableAddresses(t *testing.T) {
 		t.Errorf("want one warning, got %q", log.String())
 	}
 }
+
+func TestCrashesNameTheirDeploy(t *testing.T) {
+	const deploy = "It fails soon after the deploy of revision 2 of web."
+	r := newRig(t)
+	r.web.LastFailure = &satl.Problem{Kind: satl.Exits, Cause: "exit code 3", Deploy: deploy}
+	for range repeated {
+		r.pass(time.Minute)
+		r.crash(condition.Condition{Cause: condition.Exited, Stop: condition.Ended})
+	}
+	r.pass(10 * time.Second)
+	if len(r.found) != 1 || !strings.HasPrefix(r.found[0].Advice, deploy) {
+		t.Errorf("findings: %+v", r.found)
+	}
+	list, err := r.list(epoch)
+	if err != nil || len(list.Incidents) != 1 || !slices.Contains(list.Incidents[0].Causes, satl.Cause{Text: deploy}) {
+		t.Errorf("incidents: %+v, %v", list, err)
+	}
+}

@@ -128,7 +128,7 @@ var allOverloadCases = []overloadCase{
 		server: gunicornShop, replicas: 2, probe: httpProbe, load: fewVisitors, event: release("leaks"),
 	},
 	{
-		name: "release-crashes", text: "a release crashes after 30 s", goal: rollsBack,
+		name: "release-crashes", text: "a release crashes after 30 s", goal: namesDeploy,
 		server: gunicornShop, replicas: 2, probe: httpProbe, load: fewVisitors, event: release("crashes"),
 	},
 	{

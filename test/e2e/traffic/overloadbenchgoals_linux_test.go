@@ -42,6 +42,14 @@ func rollsBack(row *overloadRow) (string, bool) {
 	return "rolls back", row.runs[withPreset].rollout == swarm.UpdateStateRollbackCompleted
 }
 
+// namesDeploy is for a release that may first fail after its rollout. The alarm of a rollback is about the deploy anyway.
+func namesDeploy(row *overloadRow) (string, bool) {
+	if text, met := rollsBack(row); met {
+		return text, true
+	}
+	return "alarm names the deploy", row.runs[withPreset].deployNamed
+}
+
 func staysHealthy(row *overloadRow) (string, bool) {
 	r := row.runs[withPreset]
 	return "healthy, no kill", r.lastState == satl.Healthy && r.kills == 0

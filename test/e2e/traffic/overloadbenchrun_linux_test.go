@@ -48,6 +48,8 @@ type overloadRun struct {
 	lastState satl.State  // when the load has ended
 	rollout   swarm.UpdateState
 	downtime  time.Duration // according to the incidents
+
+	deployNamed bool // an incident has the command that undoes the last deploy
 }
 
 func (r *overloadRun) create() {
@@ -182,9 +184,12 @@ func (r *overloadRun) readHistory() {
 	for _, incident := range r.node.Incidents() {
 		if incident.Name == name {
 			r.downtime += incident.Downtime
+			r.deployNamed = r.deployNamed || slices.ContainsFunc(incident.Causes, namesRollback)
 		}
 	}
 	r.site.T.Logf("the tasks of %s:\n%s", name, r.node.Docker("service", "ps", "--no-trunc", "--format={{.Name}} {{.CurrentState}} {{.Error}}", name))
 }
+
+func namesRollback(c satl.Cause) bool { return strings.Contains(c.Text, "satl service rollback") }
 
 func (r *overloadRun) state() satl.State { return r.status.Services[0].State }
