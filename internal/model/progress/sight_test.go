@@ -21,7 +21,7 @@ func TestOutcomes(t *testing.T) {
 	tasks := func(since time.Time, states ...swarm.TaskState) (list []swarm.Task) {
 		for i, state := range states {
 			task := swarm.Task{Slot: i + 1, NodeID: fmt.Sprint(i), DesiredState: "running", JobIteration: &swarm.Version{Index: 1}, Status: swarm.TaskStatus{State: state, Timestamp: since}}
-			if state == "failed" {
+			if state == "failed" || state == "complete" {
 				task.DesiredState = "shutdown"
 			}
 			list = append(list, task)

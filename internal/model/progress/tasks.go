@@ -44,6 +44,9 @@ func Completed(tasks []swarm.Task, replicas *uint64) bool {
 	for _, t := range tasks {
 		switch t.Status.State {
 		case swarm.TaskStateComplete:
+			if t.DesiredState == swarm.TaskStateRunning {
+				return false // the leader has yet to decide whether it gets a successor
+			}
 			repeated := func(o swarm.Task) bool {
 				return o.Slot == t.Slot && o.CreatedAt.After(t.CreatedAt) && (failed(o) || interrupted(o))
 			}

@@ -19,13 +19,14 @@ func TestCompleted(t *testing.T) {
 		tasks []swarm.Task
 		want  bool
 	}{
-		"none yet":             {nil, false},
-		"both":                 {[]swarm.Task{task(1, "complete"), task(2, "complete")}, true},
-		"one":                  {[]swarm.Task{task(1, "complete")}, false},
-		"one runs":             {[]swarm.Task{task(1, "complete"), task(2, "running")}, false},
-		"one failed":           {[]swarm.Task{task(1, "complete"), task(2, "failed")}, false},
-		"failed, then well":    {[]swarm.Task{task(1, "complete"), task(2, "failed"), task(2, "complete")}, true},
-		"failed, then pending": {[]swarm.Task{task(1, "complete"), task(2, "failed"), task(2, "pending")}, false},
+		"none yet":                {nil, false},
+		"both":                    {[]swarm.Task{task(1, "complete"), task(2, "complete")}, true},
+		"one":                     {[]swarm.Task{task(1, "complete")}, false},
+		"one has only just ended": {[]swarm.Task{task(1, "complete"), {Slot: 2, DesiredState: "running", Status: swarm.TaskStatus{State: "complete"}}}, false},
+		"one runs":                {[]swarm.Task{task(1, "complete"), task(2, "running")}, false},
+		"one failed":              {[]swarm.Task{task(1, "complete"), task(2, "failed")}, false},
+		"failed, then well":       {[]swarm.Task{task(1, "complete"), task(2, "failed"), task(2, "complete")}, true},
+		"failed, then pending":    {[]swarm.Task{task(1, "complete"), task(2, "failed"), task(2, "pending")}, false},
 	} {
 		if got := Completed(tc.tasks, &two); got != tc.want {
 			t.Errorf("%s: %t", name, got)
