@@ -86,11 +86,15 @@ func (o *Operator) spec(name string, s schedule.Service) swarm.ServiceSpec {
 	if s.Has(schedule.HostPort) {
 		ports = append(ports, swarm.PortConfig{TargetPort: ports[0].TargetPort, PublishedPort: ports[0].PublishedPort + 1000, PublishMode: swarm.PortConfigPublishModeHost})
 	}
-	return swarm.ServiceSpec{
+	spec := swarm.ServiceSpec{
 		Annotations: swarm.Annotations{Name: name, Labels: serviceLabels(s)}, TaskTemplate: o.template(name, s),
 		Mode: mode, UpdateConfig: &update, RollbackConfig: &rollback,
 		EndpointSpec: &swarm.EndpointSpec{Ports: ports},
 	}
+	if s[schedule.Preset] == schedule.PresetWithTimes {
+		facts.StateOneByOne(&spec, false)
+	}
+	return spec
 }
 
 func seconds(n int) time.Duration { return time.Duration(n) * time.Second }

@@ -108,6 +108,9 @@ func Generate(seed uint64) Schedule {
 		g.addFaults(Readdress, 0.1, 4, 40)
 	}
 	// None of these selects one of the simulation's fixed seeds, whose failed requests have ceilings.
+	if seed%29 >= 22 {
+		g.addWaves()
+	}
 	if seed%7 == 0 {
 		g.addStops()
 	}
@@ -148,6 +151,16 @@ func (g *generator) addSlowErrors() {
 		release := Step{Op: Update, Service: Services[0], Settings: []Setting{{Version, g.version}, {App, Leaking}}}
 		fault := Step{Op: FailSlowly, Service: Services[0], Task: g.IntN(3), For: g.seconds(0, 0, 13, 70)}
 		g.add(pick(g, fault, fault, fault, release), Step{Op: Wait, For: g.seconds(1, 12, 40)})
+	}
+}
+
+// addWaves leaves the pace of rollouts to the preset, and gives the first service enough replicas for two at a time.
+func (g *generator) addWaves() {
+	g.createAllWith(Setting{Preset, PresetWithTimes})
+	for i, step := range g.Steps {
+		if step.Op == Create && step.Service == Services[0] && !g.created[step.Service].Has(Global) {
+			g.Steps[i].Settings = append(step.Settings, Setting{Replicas, 5})
+		}
 	}
 }
 

@@ -83,7 +83,7 @@ const (
 const (
 	NoPreset        = iota
 	PresetRules     // the start limit, the update's monitor and the restart delay stay as without it
-	PresetWithTimes // it fills these in too
+	PresetWithTimes // it fills these in too, and a parallelism of 1 is an unset one
 )
 
 // The values of Volume.

@@ -198,12 +198,24 @@ func (s *service) checkPool(m *machine) {
 		case p.service.unpromoted(p) && s.spec.Has(schedule.Standby):
 			s.w.broken(sim.Unpromoted, "%v routes to %v before its promotion", m.name, p)
 		}
+		p.checkListens(m, pool)
 		p.checkPort(m.pools[operator.Port(s.name)][i].Port(), operator.TargetPort(p.revision))
 		reconnected := m.reaches(p.m) && p.knownTo[m].Before(m.apart[p.m])
 		if p.knownTo[m].IsZero() || reconnected {
 			p.learnedBy[m] = time.Now()
 		}
 		p.knownTo[m] = time.Now()
+	}
+}
+
+// checkListens judges a process in a pool of its own machine. With the preset, one that refuses its clients gives way.
+func (p *process) checkListens(m *machine, pool []*process) {
+	if p.m != m || !p.refuses() || !p.healthy() || !p.service.spec.Has(schedule.Preset) {
+		return
+	}
+	listens := func(o *process) bool { return o != nil && o.m == m && !o.refuses() && o.healthy() }
+	if i := slices.IndexFunc(pool, listens); i >= 0 {
+		m.w.broken(sim.Request, "%v routes to %v, whose port is closed, beside %v", m.name, p, pool[i])
 	}
 }
 
