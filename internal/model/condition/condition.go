@@ -3,7 +3,7 @@
 // Package condition has the one value that says whether a task serves, and why not. The task's node
 // derives it from the container's record, and the managers find it in the task's status (Of). Text is only for people.
 //
-// pick.go has every rule that keeps traffic from a task. Each node applies them with Pick to its own tasks and
+// pick.go and giveway.go have every rule that keeps traffic from a task. Each node applies them with Pick to its own tasks and
 // to those that others report.
 package condition
 
