@@ -252,8 +252,10 @@ func (s Sight) serves() bool {
 // a program that crashes also runs for a moment.
 func (s Sight) proven(running []swarm.Task) bool {
 	monitor := cmp.Or(cmp.Or(s.Service.Spec.UpdateConfig, &swarm.UpdateConfig{}).Monitor, defaultMonitor)
-	if s.hasExited() && facts.Filled(s.Service.Spec.Labels).Has(facts.UpdateMonitor) {
-		monitor = defaultMonitor // a worker that exits by design may never run for the preset's time
+	provesRelease := func(t swarm.Task) bool { return s.Now.Sub(t.Status.Timestamp) >= monitor }
+	// A worker that exits by design may never run for the preset's time, and added replicas need not prove their release again.
+	if facts.Filled(s.Service.Spec.Labels).Has(facts.UpdateMonitor) && (s.hasExited() || slices.ContainsFunc(running, provesRelease)) {
+		monitor = defaultMonitor
 	}
 	if s.SteadyFor >= monitor {
 		return true

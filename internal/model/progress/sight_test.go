@@ -84,6 +84,8 @@ func TestOutcomes(t *testing.T) {
 	}{
 		"tasks have run for long":            {nil, satl.ResultServing},
 		"a server with the preset":           {edits{presetMonitor}, satl.ResultPending},
+		"a new service with the preset":      {edits{presetMonitor}, satl.ResultPending},
+		"scaled up with the preset":          {edits{presetMonitor, func(s *Sight) { s.Tasks[0].Status.Timestamp = earlier }}, satl.ResultServing},
 		"a worker with the preset":           {edits{presetMonitor, hasExited}, satl.ResultServing},
 		"a worker after its update":          {edits{presetMonitor, migrates, problem(satl.Exits), accepted}, satl.ResultServing},
 		"crashes after its update":           {edits{presetMonitor, have("complete", "failed"), problem(satl.Exits), accepted}, satl.ResultPending},
