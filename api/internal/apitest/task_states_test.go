@@ -3,16 +3,22 @@
 package apitest
 
 import (
+	"errors"
 	"fmt"
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/condition"
 	"satld/internal/model/liveness"
+	"satld/internal/model/preset"
+	"satld/internal/model/progress"
+	"satld/internal/model/taskstate"
 )
 
 // A task has the same state in the list, with a filter and in inspect, and `service ls` counts those that serve.
@@ -69,6 +75,39 @@ func TestOneRuleForAllViews(t *testing.T) {
 		}
 		if got := into[[]swarm.Service](t, f.must(t, 200, "GET", "/services?status=true", ""))[0].ServiceStatus.RunningTasks; got != c.serving {
 			t.Errorf("%+v: %d replicas", c, got)
+		}
+	}
+}
+
+// The Docker CLI would else exit with 0 before the leader's verdict.
+func TestProgressBarWaitsForTheProof(t *testing.T) {
+	f := newFixture(t)
+	web, _ := f.create(t, canarySpec(`"a":"b"`, "", ""))
+	f.runTasks(t, web, 1)
+	unproven, proven := taskstate.Rollout{ID: "update"}, taskstate.Rollout{ID: "update", ProvenAt: time.Unix(1, 0)}
+	for _, c := range []struct {
+		preset  string
+		update  api.UpdateStatus_UpdateState
+		rollout taskstate.Rollout
+		want    swarm.TaskState
+	}{
+		{preset.Production, api.UpdateStatus_UPDATING, unproven, swarm.TaskStateStarting},
+		{preset.Production, api.UpdateStatus_UPDATING, proven, swarm.TaskStateRunning},
+		{preset.Production, api.UpdateStatus_COMPLETED, unproven, swarm.TaskStateRunning},
+		{preset.None, api.UpdateStatus_UPDATING, unproven, swarm.TaskStateRunning},
+	} {
+		f.cluster.update(t, func(tx store.Tx) error {
+			service, task := store.GetService(tx, web), store.GetTask(tx, web[:20]+"1")
+			service.UpdateStatus = &api.UpdateStatus{State: c.update}
+			task.ServiceAnnotations.Labels = map[string]string{preset.Label: c.preset}
+			taskstate.Update(task, func(s *taskstate.State) { s.Rollout = c.rollout })
+			return errors.Join(store.UpdateService(tx, service), store.UpdateTask(tx, task))
+		})
+		for value, want := range map[string]swarm.TaskState{"true": c.want, progress.UpToDateValue: swarm.TaskStateRunning} {
+			filters := url.QueryEscape(fmt.Sprintf(`{"_up-to-date":{%q:true}}`, value))
+			if got := into[[]swarm.Task](t, f.must(t, 200, "GET", "/tasks?filters="+filters, ""))[0].Status.State; got != want {
+				t.Errorf("%+v: a client that sends %s sees the task as %s", c, value, got)
+			}
 		}
 	}
 }

@@ -86,5 +86,9 @@ func (*Handler) Render(svc *api.Service) (swarm.Service, error) { return renderS
 
 // TasksOf returns the tasks of a service as clients see them.
 func (h *Handler) TasksOf(ctx context.Context, serviceID string, upToDate bool) ([]swarm.Task, error) {
-	return h.renderTasks(ctx, &api.ListTasksRequest_Filters{ServiceIDs: []string{serviceID}}, upToDate)
+	r := onlooker
+	if upToDate {
+		r = waiter
+	}
+	return h.renderTasks(ctx, &api.ListTasksRequest_Filters{ServiceIDs: []string{serviceID}}, r)
 }

@@ -19,13 +19,14 @@ import (
 	"satld/api/internal/httpx"
 	"satld/cluster/objects"
 	"satld/internal/model/condition"
+	"satld/internal/model/progress"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
 
 func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
-	args, err := httpx.ParseFilters(r, "id", "name", "label", "service", "node", "desired-state", "runtime", "_up-to-date")
+	args, err := httpx.ParseFilters(r, "id", "name", "label", "service", "node", "desired-state", "runtime", progress.UpToDateFilter)
 	if err != nil {
 		return err
 	}
@@ -33,11 +34,11 @@ func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	tasks, err := h.renderTasks(r.Context(), f, args.Contains("_up-to-date"))
+	tasks, err := h.renderTasks(r.Context(), f, readerOf(args))
 	if err != nil {
 		return err
 	}
-	if args.Contains("_up-to-date") && len(f.ServiceIDs) == 1 {
+	if readerOf(args) != onlooker && len(f.ServiceIDs) == 1 {
 		if err := h.showCause(r.Context(), f.ServiceIDs[0], tasks); err != nil {
 			return err
 		}
@@ -45,13 +46,13 @@ func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
 	return httpx.WriteList(w, tasks)
 }
 
-func (h *Handler) renderTasks(ctx context.Context, f *api.ListTasksRequest_Filters, upToDate bool) ([]swarm.Task, error) {
-	found, err := h.findTasks(ctx, f, upToDate)
+func (h *Handler) renderTasks(ctx context.Context, f *api.ListTasksRequest_Filters, r reader) ([]swarm.Task, error) {
+	found, err := h.findTasks(ctx, f, r != onlooker)
 	if err != nil {
 		return nil, err
 	}
 	tasks := make([]swarm.Task, 0, len(found))
-	view := h.newTaskView(upToDate)
+	view := h.newTaskView(r)
 	for _, t := range found {
 		shown, err := view.render(t, time.Now())
 		if err != nil {
@@ -121,7 +122,7 @@ func (h *Handler) inspectTask(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	shown, err := h.newTaskView(false).render(t, time.Now())
+	shown, err := h.newTaskView(onlooker).render(t, time.Now())
 	if err != nil {
 		return err
 	}

@@ -5,36 +5,65 @@ package services
 import (
 	"slices"
 
+	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/condition"
 	"satld/internal/model/liveness"
+	"satld/internal/model/preset"
+	"satld/internal/model/progress"
+	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
 	"satld/swarmspec"
 )
 
-// taskView renders the tasks of one answer.
-type taskView struct {
-	store *store.MemoryStore
-	// converging is set for the docker CLI's progress bar, which waits for a running task in each slot. It
-	// must wait for a canary's promotion, but not for an operator who has withdrawn a task.
-	converging bool
-	served     map[string]bool // whether a task serves, by service ID
+// reader is what a client wants of a list of tasks.
+type reader int
+
+const (
+	onlooker reader = iota
+	// waiter gets the up-to-date tasks, and waits for a running one in each slot. It must wait for a canary's
+	// promotion, but not for an operator who has withdrawn a task.
+	waiter
+	// progressBar is the docker CLI's waiter, which ends when the tasks have run for the monitor time, whatever
+	// becomes of the update. With the preset it must also wait for their proof. It then ends with the update.
+	progressBar
+)
+
+// readerOf returns who has asked with some filters.
+func readerOf(args filters.Args) reader {
+	switch values := args.Get(progress.UpToDateFilter); {
+	case len(values) == 0:
+		return onlooker
+	case slices.Contains(values, progress.UpToDateValue):
+		return waiter
+	}
+	return progressBar
 }
 
-func (h *Handler) newTaskView(converging bool) taskView {
-	return taskView{store: h.Cluster.Store(), converging: converging, served: map[string]bool{}}
+// taskView renders the tasks of one answer.
+type taskView struct {
+	store  *store.MemoryStore
+	reader reader
+	served map[string]bool // whether a task serves, by service ID
+}
+
+func (h *Handler) newTaskView(r reader) taskView {
+	return taskView{store: h.Cluster.Store(), reader: r, served: map[string]bool{}}
 }
 
 // state returns the state in which clients see a task. It does not depend on which tasks they have asked for.
 func (v taskView) state(t *api.Task) api.TaskState {
 	c := condition.Of(t)
-	if kind := swarmspec.CanaryOf(t); kind == swarmspec.CanaryStandby || kind != swarmspec.NoCanary && v.converging {
+	if kind := swarmspec.CanaryOf(t); kind == swarmspec.CanaryStandby || kind != swarmspec.NoCanary && v.reader != onlooker {
 		c.Holds |= condition.Canary // its node may not know yet
 	}
-	if v.converging {
+	if v.reader == progressBar && t.Status.State == api.TaskStateRunning && v.awaitsProof(t) {
+		return api.TaskStateStarting
+	}
+	if v.reader != onlooker {
 		c.Holds &^= condition.TaskUnready | condition.NodeUnready
 	}
 	if _, known := v.served[t.ServiceID]; !known && c.DockerState(t, true) != t.Status.State {
@@ -45,6 +74,18 @@ func (v taskView) state(t *api.Task) api.TaskState {
 		})
 	}
 	return c.DockerState(t, v.served[t.ServiceID])
+}
+
+// awaitsProof reports whether an update with the preset has yet to prove a task.
+func (v taskView) awaitsProof(t *api.Task) (awaits bool) {
+	if own := taskstate.Of(t).Rollout; !own.Unproven() || own.Canary != taskstate.NoCanary || !preset.In(t.ServiceAnnotations.Labels) {
+		return false
+	}
+	v.store.View(func(tx store.ReadTx) {
+		s := storepeek.Service(tx, t.ServiceID)
+		awaits = s != nil && s.UpdateStatus != nil && s.UpdateStatus.State == api.UpdateStatus_UPDATING
+	})
+	return awaits
 }
 
 // countServing removes from a service's counts the tasks that run without serving, and its canaries, which are no

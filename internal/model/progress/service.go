@@ -16,6 +16,13 @@ import (
 	"satld/internal/model/rolloutstate"
 )
 
+// UpToDateFilter selects the tasks that have the spec of their service. Docker's progress bar sends it with "true", and
+// then sees a task as running only once its update has proven it. UpToDateValue asks for the tasks as they are.
+const (
+	UpToDateFilter = "_up-to-date"
+	UpToDateValue  = "exact"
+)
+
 // Service follows a service from one Sight to the next.
 type Service struct {
 	Name string

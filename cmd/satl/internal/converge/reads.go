@@ -35,7 +35,7 @@ func Judge(ctx context.Context, docker client.APIClient, s *progress.Service) er
 func tasksOf(ctx context.Context, docker client.APIClient, serviceID string, upToDate bool) ([]swarm.Task, error) {
 	which := filters.NewArgs(filters.Arg("service", serviceID))
 	if upToDate {
-		which.Add("_up-to-date", "true")
+		which.Add(progress.UpToDateFilter, progress.UpToDateValue)
 	}
 	return docker.TaskList(ctx, swarm.TaskListOptions{Filters: which})
 }

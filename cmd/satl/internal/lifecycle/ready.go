@@ -66,7 +66,7 @@ func (p Project) look(ctx context.Context, d depends.Dependency, s *progress.Ser
 	return s.Judge(func(upToDate bool) ([]swarm.Task, error) {
 		which := filters.NewArgs(filters.Arg("service", service.ID))
 		if upToDate && !anyVersion {
-			which.Add("_up-to-date", "true")
+			which.Add(progress.UpToDateFilter, progress.UpToDateValue)
 		}
 		return p.Daemon.TaskList(ctx, swarm.TaskListOptions{Filters: which})
 	})
