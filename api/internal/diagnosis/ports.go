@@ -14,6 +14,7 @@ import (
 	"satld/cluster/objects"
 	"satld/internal/host/platform"
 	"satld/internal/model/condition"
+	"satld/internal/model/facts"
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
@@ -59,7 +60,13 @@ func (in Input) closedPorts(t *api.Task) trouble {
 	if r.Closed[0].Bound != condition.Nowhere {
 		limit = wrongAddressLimit
 	}
-	early := in.Now.Before(loop.Later(since.Add(limit), orchestrator.StartedAt(t).Add(declaredStart(t))))
+	end := since.Add(limit)
+	// The preset's start limit is a guess, and a task that has passed its probe and listens elsewhere has refuted it.
+	guessed := facts.Filled(t.ServiceAnnotations.Labels).Has(facts.StartLimit | facts.Recovery | facts.ReadyStartLimit)
+	if !guessed || len(r.Instead) == 0 {
+		end = loop.Later(end, orchestrator.StartedAt(t).Add(declaredStart(t)))
+	}
+	early := in.Now.Before(end)
 	if early && r.Some {
 		return trouble{}
 	}

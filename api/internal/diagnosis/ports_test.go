@@ -11,6 +11,7 @@ import (
 
 	"satld/internal/host/platform"
 	"satld/internal/model/condition"
+	"satld/internal/model/facts"
 	"satld/orchestrator"
 )
 
@@ -58,6 +59,27 @@ func TestPublishedPorts(t *testing.T) {
 		}
 		if got != c.want || len(Suspects(w.Input)) > 0 {
 			t.Errorf("got  %s, and asks about %d tasks\nwant %s", got, len(Suspects(w.Input)), c.want)
+		}
+	}
+}
+
+func TestWrongPortDoesNotGetThePresetsTimeToStart(t *testing.T) {
+	for name, c := range map[string]struct {
+		filled  facts.Settings
+		instead []uint16
+		broken  bool
+	}{
+		"it listens elsewhere":   {facts.StartLimit, []uint16{3000}, true},
+		"it listens nowhere":     {facts.StartLimit, nil, false},
+		"the user's start limit": {0, []uint16{3000}, false},
+	} {
+		w := newWorld()
+		task := w.task(api.TaskStateRunning, 3, 0)
+		task.ServiceAnnotations.Labels = map[string]string{facts.LabelFilled: c.filled.String()}
+		task.Spec.GetContainer().Labels = map[string]string{"satl.health.tcp": "3000", "satl.health.start-limit": "5m"}
+		closed(task, condition.Ports{Closed: []condition.ClosedPort{to80}, Instead: c.instead})
+		if d := w.after(2 * time.Minute); d.State.Broken() != c.broken {
+			t.Errorf("%s: it is %s: %s", name, d.State, d.Summary)
 		}
 	}
 }
