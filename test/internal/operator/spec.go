@@ -65,7 +65,7 @@ func (o *Operator) spec(name string, s schedule.Service) swarm.ServiceSpec {
 	} else if s.Has(schedule.Unnamed) && s.Has(schedule.Preset) {
 		update.Order = ""
 	}
-	if s[schedule.Preset] == schedule.PresetWithTimes {
+	if s[schedule.Preset] >= schedule.PresetWithTimes {
 		update.Monitor = 0
 	}
 	rollback := update
@@ -91,10 +91,15 @@ func (o *Operator) spec(name string, s schedule.Service) swarm.ServiceSpec {
 		Mode: mode, UpdateConfig: &update, RollbackConfig: &rollback,
 		EndpointSpec: &swarm.EndpointSpec{Ports: ports},
 	}
-	if s[schedule.Preset] == schedule.PresetWithTimes {
+	if s[schedule.Preset] >= schedule.PresetWithTimes {
 		facts.StateOneByOne(&spec, false)
 	}
 	return spec
+}
+
+// keepsPlainTimes reports whether a service has the preset, but not its start limit and its restart delay.
+func keepsPlainTimes(s schedule.Service) bool {
+	return s.Has(schedule.Preset) && s[schedule.Preset] != schedule.PresetWithTimes
 }
 
 func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
@@ -119,7 +124,7 @@ func serviceLabels(s schedule.Service) map[string]string {
 	set(schedule.Preset, "satl.preset", "production")
 	set(schedule.Preset, "satl.traffic.eject", "false")
 	set(schedule.Preset, "satl.dns.vip", strconv.FormatBool(s.Has(schedule.Volume) || s.Has(schedule.Unnamed))) // these keep their addresses
-	if s[schedule.Preset] == schedule.PresetRules {
+	if keepsPlainTimes(s) {
 		labels["satl.restart.max-delay"] = "5s"
 	}
 	set(schedule.RequiresDB, "satl.health.requires", "db")
@@ -165,7 +170,7 @@ func (o *Operator) template(name string, s schedule.Service) swarm.TaskSpec {
 	if s.Has(schedule.Unroute) {
 		c.Labels["satl.health.action"] = "unroute"
 	}
-	if s[schedule.Preset] == schedule.PresetRules {
+	if keepsPlainTimes(s) {
 		c.Labels["satl.health.start-limit"] = "10s"
 	}
 	switch s[schedule.Volume] {

@@ -156,7 +156,7 @@ func (g *generator) addSlowErrors() {
 
 // addWaves leaves the pace of rollouts to the preset, and gives the first service enough replicas for two at a time.
 func (g *generator) addWaves() {
-	g.createAllWith(Setting{Preset, PresetWithTimes})
+	g.createAllWith(Setting{Preset, PresetWithPace})
 	for i, step := range g.Steps {
 		if step.Op == Create && step.Service == Services[0] && !g.created[step.Service].Has(Global) {
 			g.Steps[i].Settings = append(step.Settings, Setting{Replicas, 5})

@@ -84,6 +84,7 @@ const (
 	NoPreset        = iota
 	PresetRules     // the start limit, the update's monitor and the restart delay stay as without it
 	PresetWithTimes // it fills these in too, and a parallelism of 1 is an unset one
+	PresetWithPace  // likewise, but only for the monitor and the parallelism
 )
 
 // The values of Volume.
