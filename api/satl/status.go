@@ -96,6 +96,9 @@ type Diagnosis struct {
 	Version uint64 // as Version.Index of `service inspect`
 	Job     bool   `json:",omitempty"` // it runs to completion; Serving, Stable and Desired are 0
 
+	// Probed means that its spec has a probe, so a task that runs is ready.
+	Probed bool `json:",omitempty"`
+
 	State   State
 	Since   time.Time // when it entered State
 	Serving uint64    // tasks that get traffic on their own merit, so not by failing open

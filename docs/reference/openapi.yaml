@@ -1899,6 +1899,9 @@ components:
           type: string
           format: date-time
           description: OutageSince is set while a service that has served has no serving task, unless the user has stopped it. A minute later it is down.
+        Probed:
+          type: boolean
+          description: Probed means that its spec has a probe, so a task that runs is ready.
         Problem:
           $ref: '#/components/schemas/Problem'
           description: Problem is why tasks do not serve. A broken service has one. So has one that is updating while the probes of a new task fail, which may still be a slow start.

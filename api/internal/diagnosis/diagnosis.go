@@ -156,7 +156,7 @@ func Of(in Input) satl.Diagnosis {
 	if d.Job {
 		d.Serving, d.Stable, d.Desired = 0, 0, 0
 	}
-	d.Description = in.description()
+	d.Description, d.Probed = in.description(), in.probed()
 	d.Notes = slices.Concat(in.portNotes(all), in.appNotes(), in.limitNotes(), in.notes(d))
 	return d
 }

@@ -29,6 +29,12 @@ func ProbeOf(t *api.Task) (healthcheck.Settings, bool) {
 	return p.Settings, err == nil && p.Probed
 }
 
+// probed reports whether the spec of the service has a probe.
+func (in Input) probed() bool {
+	_, probed := ProbeOf(&api.Task{Spec: in.Service.Spec.Task, ServiceAnnotations: in.Service.Spec.Annotations, Endpoint: in.Service.Endpoint})
+	return probed
+}
+
 // settingsFor returns the settings of the task's probe that some evidence is about.
 func settingsFor(t *api.Task, e healthcheck.Evidence) healthcheck.Settings {
 	p, _ := healthcheck.Resolve(healthcheck.SpecOf(t)) // valid when it was created

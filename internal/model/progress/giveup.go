@@ -61,22 +61,17 @@ func mayBeStarting(d satl.Diagnosis) bool {
 	return d.State == satl.Updating || d.Problem != nil && d.Problem.Tentative
 }
 
-// readyAt returns when a service that has succeeded became usable. Without a healthcheck that is a guess.
+// readyAt returns when a service that has succeeded became usable. Without a probe that is a guess.
 func (s Sight) readyAt() (at time.Time) {
 	for _, t := range s.Tasks {
 		switch {
-		case t.Status.State == swarm.TaskStateComplete, t.Status.State == swarm.TaskStateRunning && hasHealthcheck(t):
+		case t.Status.State == swarm.TaskStateComplete, t.Status.State == swarm.TaskStateRunning && s.Diagnosis != nil && s.Diagnosis.Probed:
 			at = loop.Later(at, t.Status.Timestamp)
 		case t.Status.State == swarm.TaskStateRunning:
 			at = loop.Later(at, t.Status.Timestamp.Add(settleTime))
 		}
 	}
 	return at
-}
-
-func hasHealthcheck(t swarm.Task) bool {
-	c := t.Spec.ContainerSpec
-	return c != nil && c.Healthcheck != nil && len(c.Healthcheck.Test) > 0 && c.Healthcheck.Test[0] != "NONE"
 }
 
 // staysBroken reports whether a service is broken although it has had its chance since a time.

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
@@ -30,8 +29,8 @@ func downAt(now int, kind satl.ProblemKind, failures ...int) *Service {
 // servingSince returns a service that has succeeded.
 func servingSince(at int, probe ...string) *Service {
 	task := swarm.Task{Status: swarm.TaskStatus{State: "running", Timestamp: second(at)}}
-	task.Spec.ContainerSpec = &swarm.ContainerSpec{Healthcheck: &container.HealthConfig{Test: probe}}
-	return &Service{Outcome: Outcome{Result: satl.ResultServing}, Seen: Sight{Tasks: []swarm.Task{task}}}
+	d := &satl.Diagnosis{Probed: len(probe) > 0 && probe[0] != "NONE"}
+	return &Service{Outcome: Outcome{Result: satl.ResultServing}, Seen: Sight{Tasks: []swarm.Task{task}, Diagnosis: d}}
 }
 
 func TestGiveUpOnOneService(t *testing.T) {
