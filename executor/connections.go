@@ -66,15 +66,16 @@ func (r *run) moveClients(ctx context.Context) {
 	}
 }
 
-// mayHaveQueue reports whether the task is busy, or may be because the other tasks are. before is the last
+// mayHaveQueue reports whether the task is busy, or may be because the other tasks are or because it is new. before is the last
 // result: a task that becomes calm later, such as its successor, says nothing about that queue.
 func (r *run) mayHaveQueue(before bool) bool {
 	if standing, _ := r.health.Recorded(); standing.NoQueue {
 		return false
 	}
-	choice := r.backends.choice(r.c.record())
+	rec := r.c.record()
+	choice := r.backends.choice(rec)
 	if choice.Load == condition.Stalled {
-		return before || !choice.BesideCalm
+		return before || !choice.BesideCalm || rec.MayBeCold()
 	}
 	return choice.Load == condition.Busy
 }

@@ -39,6 +39,15 @@ func runsWith(c condition.Condition) func(*api.Task) script {
 
 var accepting = runsWith(condition.Condition{Accepts: true})
 
+// stopsIn returns the script of an accepting task with a slow stop.
+func stopsIn(d time.Duration) func(*api.Task) script {
+	return func(t *api.Task) script {
+		s := accepting(t)
+		s.stop = d
+		return s
+	}
+}
+
 // measureRollout waits for the end of a rollout, and returns its time and the most tasks that had a container at once.
 func (s *sim) measureRollout(want api.UpdateStatus_UpdateState) (took time.Duration, most int) {
 	s.t.Helper()
@@ -57,11 +66,6 @@ func (s *sim) establish(spec api.ServiceSpec, behaves func(*api.Task) script) {
 }
 
 func TestReleaseIsProvenOnce(t *testing.T) {
-	slowStop := func(t *api.Task) script {
-		s := accepting(t)
-		s.stop = time.Hour
-		return s
-	}
 	ownWindow := func(spec *api.ServiceSpec) {
 		spec.Annotations.Labels[facts.LabelFilled] = (facts.UpdateOrder | facts.FailureAction).String()
 	}
@@ -77,7 +81,8 @@ func TestReleaseIsProvenOnce(t *testing.T) {
 		"workers":             {6, nil, runsWith(condition.Condition{NoListener: true}), 1, 8},
 		"no sign of a server": {5, nil, good, 3, 7},
 		"cold under load":     {6, nil, runsWith(condition.Condition{Accepts: true, Struggled: true}), 6, 8},
-		"a slow stop":         {4, nil, slowStop, 4, 8},
+		"the longest drain":   {6, nil, stopsIn(32 * time.Second), 5, 8},
+		"an endless stop":     {4, nil, stopsIn(time.Hour), 10, 8},
 		"chosen one by one":   {6, labels(facts.Label, "one-by-one"), accepting, 1, 7},
 		"chosen parallelism":  {6, func(spec *api.ServiceSpec) { spec.Update.Parallelism = 3 }, accepting, 1, 9},
 		"chosen window":       {6, ownWindow, accepting, 6, 8},
@@ -133,6 +138,35 @@ func TestRollbackNeedsNoWindow(t *testing.T) {
 		if took, most := s.measureRollout(updateRollsBack); took > 6*time.Second || most > 8 {
 			t.Errorf("it took %v with up to %d tasks", took, most)
 		}
+	})
+}
+
+func TestRollbackDoesNotWaitForTheStopsOfItsUpdate(t *testing.T) {
+	simulate(t, 1, func(s *sim) {
+		s.establish(presetSpec(1, inWaves), stopsIn(30*time.Second))
+		s.image("v2")
+		s.measureRollout(updateCompletes)
+		s.rollback()
+		if took, _ := s.measureRollout(updateRollsBack); took > 2*time.Second {
+			t.Errorf("it took %v", took)
+		}
+	})
+}
+
+func TestColdTasksSlowARollbackDown(t *testing.T) {
+	simulate(t, 1, func(s *sim) {
+		s.establish(presetSpec(8, inWaves), accepting)
+		s.image("v2")
+		s.measureRollout(updateCompletes)
+		s.rollback()
+		s.await(time.Minute, "the first wave serves", func() bool { return s.images("v1") == 2 && s.images("v2") == 6 })
+		cold := s.servingOf("v1")[0]
+		s.reportCondition(cold, condition.Condition{Struggled: true})
+		time.Sleep(presetWindow - time.Second)
+		if s.images("v2") != 6 || taskstate.Of(s.servingOf("v1")[0]).Rollout.Replaces == "" {
+			t.Errorf("the waves go on, or its node no longer watches the task:\n%s", s.dump())
+		}
+		s.measureRollout(updateRollsBack)
 	})
 }
 

@@ -77,9 +77,12 @@ func (r Record) TakesOver() (containerID string) {
 	return swarmspec.ContainerID(r.Replaces)
 }
 
+// MayBeCold reports whether a rollout with the preset has just brought the task, and may be about to bring more.
+func (r Record) MayBeCold() bool { return r.AwaitsProof() || r.Preset && r.Replaces != "" }
+
 // BeginsToStruggle reports whether Struggled has to be set.
 func (r Record) BeginsToStruggle() bool {
-	if r.Struggled || !r.AwaitsProof() || !r.Phase.Passed() || r.Phase.Stops() {
+	if r.Struggled || !r.MayBeCold() || !r.Phase.Passed() || r.Phase.Stops() {
 		return false
 	}
 	failsProbe := r.FailingProbes > 0 && !r.Live.Waived

@@ -68,14 +68,14 @@ func TestStruggleEndsTheSwitchAndTheCredit(t *testing.T) {
 		"load":  func(r *Record) { r.Load = condition.Busy },
 	} {
 		for when, change := range map[string]func(*Record){
-			"in its start":    func(r *Record) { r.Phase = PhaseStarting },
-			"after its proof": func(r *Record) { r.InRollout = false },
+			"in its start":      func(r *Record) { r.Phase = PhaseStarting },
+			"after its rollout": func(r *Record) { r.InRollout, r.Replaces = false, "" },
 		} {
 			if successor(probedAt("80"), trouble, change).BeginsToStruggle() {
 				t.Errorf("%s: it counts %s", name, when)
 			}
 		}
-		if !successor(probedAt("80"), trouble).BeginsToStruggle() {
+		if !successor(probedAt("80"), trouble, func(r *Record) { r.InRollout = false }).BeginsToStruggle() {
 			t.Errorf("%s: it does not count", name)
 		}
 	}

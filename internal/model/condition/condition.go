@@ -55,7 +55,7 @@ type Condition struct {
 	Confirming  time.Duration `json:",omitzero"` // from its first pass to its second, unless it has Struggled
 
 	// Struggled means that a task with the preset has failed a probe or a check, or has shown signs of load, between its
-	// first pass and its proof.
+	// first pass and the end of its rollout.
 	Struggled bool `json:",omitzero"`
 
 	// These only give notes in the service's status.

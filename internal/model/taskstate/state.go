@@ -84,7 +84,7 @@ type Rollout struct {
 	Canary Canary
 	// PromotedAt is set on a canary that was healthy at its promotion. It needs no monitoring window.
 	PromotedAt time.Time
-	// Replaces is the ID of the old task that leaves traffic while this one serves. It is set until that has ended.
+	// Replaces is the ID of the old task that leaves traffic while this one serves. It is set until that and the rollout have ended.
 	Replaces string
 }
 

@@ -34,7 +34,7 @@ func advance(s *snapshot.Snapshot) (intents []intent.Intent) {
 			continue
 		}
 		if !p.AwaitsProof() {
-			intents = append(intents, forgetPredecessor(p)...)
+			intents = append(intents, forgetPredecessor(s, p)...)
 			continue
 		}
 		r := replacing(s, p)
@@ -46,9 +46,10 @@ func advance(s *snapshot.Snapshot) (intents []intent.Intent) {
 	return intents
 }
 
-// forgetPredecessor clears Rollout.Replaces once that task has ended, so that nodes no longer tell each other about it.
-func forgetPredecessor(p *snapshot.Progress) []intent.Intent {
-	if p.New == nil || p.New.State.Rollout.Replaces == "" || len(p.Stopping) > 0 {
+// forgetPredecessor clears Rollout.Replaces once that task and the rollout have ended. Until then the node of the
+// new task watches whether it struggles.
+func forgetPredecessor(s *snapshot.Snapshot, p *snapshot.Progress) []intent.Intent {
+	if p.New == nil || p.New.State.Rollout.Replaces == "" || len(p.Stopping) > 0 || s.Rollout.Active() {
 		return nil
 	}
 	d := p.New.Edit()

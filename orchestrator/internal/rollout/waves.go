@@ -6,20 +6,25 @@ import (
 	"time"
 
 	"satld/internal/model/facts"
+	"satld/internal/model/rolloutstate"
 	"satld/internal/util/loop"
 	"satld/orchestrator/internal/snapshot"
 )
 
-// waveShare limits a wave to that part of the replicas, rounded up.
-const waveShare = 4
+const (
+	// waveShare limits a wave to that part of the replicas, rounded up.
+	waveShare = 4
+	// stopPatience is how long stopping tasks can hold up a rollout. It covers the longest drain and the default grace period.
+	stopPatience = 45 * time.Second
+)
 
 // freePlaces returns how many further slots may begin beside some that are in flight, and when time alone may change that.
 //
-// In waves, an old task keeps its place until it has ended, because it still holds memory and connections. But a slow
-// stop must not make a rollout slower than it is without waves, where one slot begins in each window.
+// In waves, an old task keeps its place until it has ended, because it still holds memory and connections. But the
+// rollout does not stand still for longer than stopPatience, and a user's rollback does not wait for the stops of the update.
 //
 // For example, 20 replicas have 5 places. If 2 slots are in flight and 2 old tasks are stopping, one slot begins. If
-// 5 old tasks take an hour to finish their work, one slot begins every 15 s.
+// 5 old tasks take an hour to finish their work, one slot begins every 45 s.
 func freePlaces(s *snapshot.Snapshot, inFlight int) (free int, next time.Time) {
 	if !s.InWaves() {
 		return max(s.Rollout.Config.AtATime()-inFlight, 0), time.Time{}
@@ -39,10 +44,9 @@ func freePlaces(s *snapshot.Snapshot, inFlight int) (free int, next time.Time) {
 	if free > 0 || inFlight > 0 {
 		return max(free, 0), time.Time{}
 	}
-	patience := s.Rollout.Config.Window
-	isOwnStop := !lastStop.Before(s.Rollout.StartedAt) // a rollback does not wait for the stops of its update
-	if isOwnStop && s.Now.Sub(lastStop).Abs() < patience {
-		return 0, lastStop.Add(patience)
+	beginsRollback := s.Rollout.Trigger == rolloutstate.Requested && !lastStop.After(s.Rollout.StartedAt)
+	if !beginsRollback && s.Now.Sub(lastStop).Abs() < stopPatience {
+		return 0, lastStop.Add(stopPatience)
 	}
 	if chosen {
 		return places, time.Time{}
