@@ -66,6 +66,11 @@ func (s *sim) establish(spec api.ServiceSpec, behaves func(*api.Task) script) {
 }
 
 func TestReleaseIsProvenOnce(t *testing.T) {
+	coldWithDrain := func(t *api.Task) script {
+		s := stopsIn(20 * time.Second)(t)
+		s.runs = &condition.Condition{Accepts: true, Struggled: true}
+		return s
+	}
 	ownWindow := func(spec *api.ServiceSpec) {
 		spec.Annotations.Labels[facts.LabelFilled] = (facts.UpdateOrder | facts.FailureAction).String()
 	}
@@ -81,6 +86,7 @@ func TestReleaseIsProvenOnce(t *testing.T) {
 		"workers":             {6, nil, runsWith(condition.Condition{NoListener: true}), 1, 8},
 		"no sign of a server": {5, nil, good, 3, 7},
 		"cold under load":     {6, nil, runsWith(condition.Condition{Accepts: true, Struggled: true}), 6, 8},
+		"cold, with a drain":  {4, nil, coldWithDrain, 8, 5},
 		"the longest drain":   {6, nil, stopsIn(32 * time.Second), 5, 8},
 		"an endless stop":     {4, nil, stopsIn(time.Hour), 10, 8},
 		"chosen one by one":   {6, labels(facts.Label, "one-by-one"), accepting, 1, 7},

@@ -19,20 +19,28 @@ const (
 )
 
 // freePlaces returns how many further slots may begin beside some that are in flight, and when time alone may change that.
+func freePlaces(s *snapshot.Snapshot, inFlight int) (free int, next time.Time) {
+	byParallelism := max(s.Rollout.Config.AtATime()-inFlight, 0)
+	if !s.ProvesOnce() {
+		return byParallelism, time.Time{}
+	}
+	if free, next = freeInWave(s, inFlight); !s.InWaves() {
+		free = min(free, byParallelism)
+	}
+	return free, next
+}
+
+// freeInWave is freePlaces for the size of a wave.
 //
-// In waves, an old task keeps its place until it has ended, because it still holds memory and connections. But the
-// rollout does not stand still for longer than stopPatience, and a user's rollback does not wait for the stops of the update.
+// An old task keeps its place until it has ended, because it still holds memory and connections. But the rollout does
+// not stand still for longer than stopPatience, and one that a user has asked for begins without waiting for earlier stops.
 //
 // For example, 20 replicas have 5 places. If 2 slots are in flight and 2 old tasks are stopping, one slot begins. If
 // 5 old tasks take an hour to finish their work, one slot begins every 45 s.
-func freePlaces(s *snapshot.Snapshot, inFlight int) (free int, next time.Time) {
-	if !s.InWaves() {
-		return max(s.Rollout.Config.AtATime()-inFlight, 0), time.Time{}
-	}
-	places := (len(s.Progress()) + waveShare - 1) / waveShare
-	chosen := s.Rollout.Config.Parallelism != 1 || facts.OneByOne(s.Service.Spec.Annotations.Labels)
-	if chosen {
-		places = s.Rollout.Config.AtATime()
+func freeInWave(s *snapshot.Snapshot, inFlight int) (free int, next time.Time) {
+	places, least := (len(s.Progress())+waveShare-1)/waveShare, 1
+	if chosen := s.Rollout.Config.Parallelism != 1 || facts.OneByOne(s.Service.Spec.Annotations.Labels); chosen {
+		places, least = s.Rollout.Config.AtATime(), s.Rollout.Config.AtATime()
 	}
 	free = places - inFlight
 	var lastStop time.Time
@@ -44,12 +52,9 @@ func freePlaces(s *snapshot.Snapshot, inFlight int) (free int, next time.Time) {
 	if free > 0 || inFlight > 0 {
 		return max(free, 0), time.Time{}
 	}
-	beginsRollback := s.Rollout.Trigger == rolloutstate.Requested && !lastStop.After(s.Rollout.StartedAt)
-	if !beginsRollback && s.Now.Sub(lastStop).Abs() < stopPatience {
+	begins := s.Rollout.Trigger != rolloutstate.Automatic && !lastStop.After(s.Rollout.StartedAt)
+	if !begins && s.Now.Sub(lastStop).Abs() < stopPatience {
 		return 0, lastStop.Add(stopPatience)
 	}
-	if chosen {
-		return places, time.Time{}
-	}
-	return 1, time.Time{}
+	return least, time.Time{}
 }

@@ -18,7 +18,7 @@ import (
 // as soon as they accept clients. If the first one was overloaded while it warmed up, each of them gets the window too.
 
 func (s *Snapshot) findInWaves() bool {
-	if !s.provesOnce() {
+	if !s.ProvesOnce() {
 		return false
 	}
 	proven := false
@@ -34,8 +34,8 @@ func (s *Snapshot) findInWaves() bool {
 	return proven || s.Rollout.IsRollback() && s.returnsToCompleted()
 }
 
-// provesOnce reports whether the preset has chosen the rollout's window, and tasks are replaced without a gap.
-func (s *Snapshot) provesOnce() bool {
+// ProvesOnce reports whether the preset has chosen the rollout's window, and tasks are replaced without a gap.
+func (s *Snapshot) ProvesOnce() bool {
 	window := facts.UpdateMonitor
 	if s.Rollout.IsRollback() {
 		window = facts.RollbackMonitor
