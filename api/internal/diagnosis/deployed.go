@@ -30,10 +30,10 @@ var releaseProblems = []satl.ProblemKind{
 	satl.Exits, satl.OutOfMemory, satl.ProbeFails, satl.ProbePort, satl.NotReady, satl.PortClosed, satl.OpenFiles,
 }
 
-// recentDeploy names a deploy that has completed lately, and the arguments of satl that undo it.
+// recentDeploy names a deploy that has completed lately, and the command that undoes it.
 type recentDeploy struct {
 	name string // "" if there is none
-	undo []string
+	undo string
 }
 
 // readRecentDeploy returns the last deploy of a service, if a problem may have to name it.
@@ -53,13 +53,13 @@ func (in Input) readRecentDeploy(tx store.ReadTx) recentDeploy {
 		if release, target := stack.Current(), stack.Target(); undoes(target, release, in.name()) {
 			return recentDeploy{
 				name: fmt.Sprintf("release %d of %s", release.Number, name),
-				undo: []string{"stack", "rollback", "--to", strconv.FormatUint(target.Number, 10), name},
+				undo: command("stack", "rollback", "--to", strconv.FormatUint(target.Number, 10), name),
 			}
 		}
 	}
 	return recentDeploy{
 		name: fmt.Sprintf("revision %d of %s", current.Number, in.name()),
-		undo: []string{"service", "rollback", "--to", strconv.FormatUint(before.Number, 10), in.name()},
+		undo: command("service", "rollback", "--to", strconv.FormatUint(before.Number, 10), in.name()),
 	}
 }
 
@@ -94,6 +94,6 @@ func (in Input) blameDeploy(p *satl.Problem) {
 	if traits.OfService(&in.Service.Spec, traits.Current(in.Tasks)...).Stores() {
 		how = "Unless that has upgraded its data, undo it: run"
 	}
-	p.Deploy = fmt.Sprintf("It fails soon after the deploy of %s. %s %s.", in.recent.name, how, command(in.recent.undo...))
+	p.Deploy = fmt.Sprintf("It fails soon after the deploy of %s. %s %s.", in.recent.name, how, in.recent.undo)
 	p.Advice = strings.TrimSpace(p.Deploy + " " + p.Advice) // first, because a message cuts long advice
 }

@@ -36,7 +36,7 @@ func TestFailureAfterADeployNamesIt(t *testing.T) {
 	} {
 		w := newWorld()
 		w.Service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_COMPLETED, StartedAt: stamp(60), CompletedAt: stamp(30)}
-		w.recent = recentDeploy{name: "revision 2 of web", undo: []string{"service", "rollback", "--to", "1", "web"}}
+		w.recent = recentDeploy{name: "revision 2 of web", undo: command("service", "rollback", "--to", "1", "web")}
 		c.fail(w)
 		if p := Of(w.Input).Problem; p == nil || p.Deploy != c.want || !strings.HasPrefix(p.Advice, c.want) {
 			t.Errorf("%s: %+v", name, p)
