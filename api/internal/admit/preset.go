@@ -82,7 +82,7 @@ func (t presetTarget) apply() (warnings []string) {
 		putLabel(&t.Labels, preset.Label, preset.Production)
 	}
 	applies := t.wanted() && !hasJobMode(t.ServiceSpec)
-	record.OneByOne = record.OneByOne || applies && t.asksOneByOne(record)
+	record.OneByOne = applies && (record.OneByOne || t.asksOneByOne(record))
 	record.Filled = 0
 	record.Settle(t.ServiceSpec, t.storedSpec()) // the defaults depend on the user's own settings only
 	if applies {

@@ -17,6 +17,7 @@ import (
 	"pgregory.net/rapid"
 
 	"satld/internal/model/facts"
+	"satld/internal/model/preset"
 	"satld/test/e2e/internal/harness"
 )
 
@@ -141,10 +142,15 @@ func TestChangeAndBack(t *testing.T) {
 		want := withDefaults(name)
 		e := rapid.SampledFrom(editsOf(want)).Draw(t, "edit")
 		facts.Choose(&want, e.chooses)
+		if strings.HasSuffix(e.back, "-parallelism 1") && preset.In(want.Labels) { // that has no way back to "unset" either
+			chosen := facts.OfRequest(&want)
+			chosen.OneByOne = true
+			chosen.Settle(&want, nil)
+		}
 
 		changed := update(e.change)
 		before, now := facts.OfRequest(&want), facts.OfRequest(&changed)
-		now.Filled, now.Unset = before.Filled, before.Unset // the preset decides again
+		now.Filled, now.Unset, now.OneByOne = before.Filled, before.Unset, before.OneByOne // the preset decides again
 		now.Stopped = now.Stopped && e.change != "--replicas 0"
 		if now != before {
 			t.Errorf("%s has changed the facts from %+v to %+v", e.change, before, now)
