@@ -19,14 +19,18 @@ type dataset struct {
 	name            string
 	used, available int64
 	quota, refquota int64 // 0 without one
+	reservation     int64 // likewise; what it exceeds used by counts only in the parent
 
 	data, snapshots, reserved int64 // parts of used
 }
 
+// charged returns how much of its parent's space a dataset takes.
+func (d dataset) charged() int64 { return max(d.used, d.reservation) }
+
 // listTimeout limits a call of zfs(8). A full pool answers late.
 const listTimeout = 30 * time.Second
 
-const datasetColumns = "name,used,available,quota,refquota,usedbydataset,usedbysnapshots,usedbyrefreservation"
+const datasetColumns = "name,used,available,quota,refquota,usedbydataset,usedbysnapshots,usedbyrefreservation,reservation"
 
 // listDatasets returns at least one dataset, parents first.
 func listDatasets(ctx context.Context, run command.Runner, args ...string) (list []dataset, err error) {
@@ -38,7 +42,7 @@ func listDatasets(ctx context.Context, run command.Runner, args ...string) (list
 	for line := range strings.SplitSeq(strings.TrimSpace(out), "\n") {
 		values := strings.Split(line, "\t")
 		d := dataset{name: values[0]}
-		fields := []*int64{&d.used, &d.available, &d.quota, &d.refquota, &d.data, &d.snapshots, &d.reserved}
+		fields := []*int64{&d.used, &d.available, &d.quota, &d.refquota, &d.data, &d.snapshots, &d.reserved, &d.reservation}
 		if len(values) != 1+len(fields) {
 			return nil, fmt.Errorf("zfs list printed %d columns: %q", len(values), line)
 		}
@@ -79,6 +83,9 @@ func (l lineage) apply(u diskspace.Usage) diskspace.Usage {
 	top, own := l[0], l[len(l)-1]
 	name, size, left := top.name, top.used+top.available, top.available
 	for _, d := range l {
+		if d != top {
+			left += d.charged() - d.used // only it and its children can use that
+		}
 		if d.quota > 0 && d.quota-d.used <= left {
 			name, size, left = d.name, d.quota, d.quota-d.used
 		}
@@ -90,17 +97,4 @@ func (l lineage) apply(u diskspace.Usage) diskspace.Usage {
 	u.Reserved = min(own.reserved, u.Free)
 	u.Size, u.Free, u.Snapshots, u.Pool.Name = size, u.Free-u.Reserved, own.snapshots, name
 	return u
-}
-
-// largest returns what takes the most space in some datasets.
-func largest(list []dataset) (h diskspace.Holder) {
-	for _, d := range list {
-		if own := d.data + d.reserved; own > h.Bytes {
-			h = diskspace.Holder{Dataset: d.name, Bytes: own}
-		}
-		if d.snapshots > h.Bytes {
-			h = diskspace.Holder{Dataset: d.name, Bytes: d.snapshots, Snapshots: true}
-		}
-	}
-	return h
 }

@@ -52,6 +52,7 @@ type Meter struct {
 	lineageAt time.Time
 	statFree  int64 // what statfs(2) said at that time
 	largest   diskspace.Holder
+	largestOf string // the pool or quota
 	largestAt time.Time
 }
 
@@ -139,13 +140,13 @@ func (m *Meter) lineageFor(ctx context.Context, u diskspace.Usage) lineage {
 func (m *Meter) largestIn(ctx context.Context, name string) diskspace.Holder {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if time.Since(m.largestAt) < largestKept {
+	if name == m.largestOf && time.Since(m.largestAt) < largestKept {
 		return m.largest
 	}
 	all, err := listDatasets(ctx, m.run, "-r", name)
 	if err != nil {
 		m.log.Debug("cannot list what takes the space", "dataset", name, "err", err)
 	}
-	m.largest, m.largestAt = largest(all), time.Now()
+	m.largest, m.largestOf, m.largestAt = largest(all), name, time.Now()
 	return m.largest
 }

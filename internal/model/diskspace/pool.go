@@ -15,12 +15,23 @@ type Pool struct {
 	Largest Holder // only known while space is short
 }
 
-// Holder is a dataset, or all snapshots of one.
+// Holder is what takes space in a pool.
 type Holder struct {
-	Dataset   string
-	Snapshots bool
-	Bytes     int64
+	Dataset string
+	Use     Use
+	Bytes   int64
 }
+
+// Use is how a dataset takes space.
+type Use int
+
+// The uses.
+const (
+	Files       Use = iota
+	Snapshots       // all of them together
+	Reservation     // or a refreservation
+	Tree            // the dataset and all below it
+)
 
 // describe returns what follows the free space in a sentence.
 func (p Pool) describe() string {
@@ -32,14 +43,25 @@ func (p Pool) describe() string {
 		where = " in the quota of " + p.Name
 	}
 	h := p.Largest
-	switch {
-	case h.Dataset == "":
+	if h.Dataset == "" {
 		return where
-	case h.Snapshots:
-		return fmt.Sprintf("%s; snapshots of %s hold %s", where, h.Dataset, units.BytesSize(float64(h.Bytes)))
 	}
-	return fmt.Sprintf("%s; %s holds %s", where, h.Dataset, units.BytesSize(float64(h.Bytes)))
+	size := units.BytesSize(float64(h.Bytes))
+	switch h.Use {
+	case Snapshots:
+		return fmt.Sprintf("%s; snapshots of %s hold %s", where, h.Dataset, size)
+	case Reservation:
+		return fmt.Sprintf("%s; %s reserves %s", where, h.Dataset, size)
+	case Tree:
+		return fmt.Sprintf("%s; %s and the datasets below it hold %s", where, h.Dataset, size)
+	}
+	return fmt.Sprintf("%s; %s holds %s", where, h.Dataset, size)
 }
 
-// Command returns the command that shows what takes the space.
-func (p Pool) Command() string { return "zfs list -r -o space " + p.Name }
+// Command returns the command that shows what takes the space. The columns of "space" leave out a reservation.
+func (p Pool) Command() string {
+	if p.Largest.Use == Reservation {
+		return "zfs list -r -o name,used,reservation,refreservation " + p.Name
+	}
+	return "zfs list -r -o space " + p.Name
+}
