@@ -24,6 +24,7 @@ type fakeImages struct {
 	mountErr func() error // nil: Mount succeeds
 
 	startPeriod, interval time.Duration // of every image's HEALTHCHECK
+	noHealthcheck         bool
 
 	labels  map[string]string   // of every image
 	volumes map[string]struct{} // of every image
@@ -33,9 +34,13 @@ func (f *fakeImages) Get(ref string) (image.Image, error) {
 	if ref == "missing:1" {
 		return image.Image{}, cerrdefs.ErrNotFound.WithMessage("No such image: " + ref)
 	}
+	probe := &v1.HealthConfig{Test: []string{"CMD", "/image-probe"}, StartPeriod: f.startPeriod, Interval: f.interval}
+	if f.noHealthcheck {
+		probe = nil
+	}
 	return image.Image{ID: "sha256:1", Config: v1.ConfigFile{Config: v1.Config{
 		Cmd: []string{"/app"}, Env: []string{"PATH=/bin", "A=1"}, WorkingDir: "/srv", User: "web", Labels: f.labels, Volumes: f.volumes,
-		Healthcheck: &v1.HealthConfig{Test: []string{"CMD", "/image-probe"}, StartPeriod: f.startPeriod, Interval: f.interval},
+		Healthcheck: probe,
 	}}}, nil
 }
 func (*fakeImages) Pull(context.Context, string, string, image.Auth, image.Progress) (image.Image, error) {

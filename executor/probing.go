@@ -82,7 +82,14 @@ func (c *Container) countFailing(failing bool) {
 // target returns what a probe needs to reach a container: the container's own address, not a
 // published port, and its own root.
 func (p *probes) target(c *Container, r Record, pid int) probe.Target {
-	t := probe.Target{Runner: p.runtime, ContainerID: r.RuntimeID(), Root: p.hostRoot(r, pid), Opened: c.noteProbe}
+	t := p.endpoint(c, r)
+	t.Root = p.hostRoot(r, pid)
+	return t
+}
+
+// endpoint is target for a probe that reads no file.
+func (p *probes) endpoint(c *Container, r Record) probe.Target {
+	t := probe.Target{Runner: p.runtime, ContainerID: r.RuntimeID(), Opened: c.noteProbe}
 	if r.Host {
 		t.Addr, t.Addr6, t.Shared = netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback(), true
 		return t

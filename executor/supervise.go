@@ -46,7 +46,7 @@ func (s *supervisor) supervise(c *Container, id string, health *healthNode) {
 	var err error
 	ended, gone := loop.Go(func() { exit, err = s.runtime.Wait(s.bg.ctx, id) }), s.processGone(ctx, id)
 	live, _ := c.record().Settings()
-	var lookout, mover, ports, listeners, lasting context.CancelFunc
+	var lookout, mover, ports, listeners, lasting, advice context.CancelFunc
 	for {
 		var recheck <-chan time.Time
 		rec, changed := c.watch() // a label can add required services
@@ -59,6 +59,7 @@ func (s *supervisor) supervise(c *Container, id string, health *healthNode) {
 		r.runWhile(servesPorts(rec), &ports, r.watchPorts)
 		r.runWhile(mayLackClients(rec), &listeners, r.awaitListener)
 		r.runWhile(rec.MayBeServer(), &lasting, r.noteLasting)
+		r.runWhile(followsAdvisory(rec), &advice, r.watchAdvisory)
 		if facts := health.Facts(); facts != r.facts {
 			r.facts = facts
 			s.probes.judge.Reconsider(c.id)

@@ -92,6 +92,9 @@ func historyOf(sl *snapshot.Slot, s *api.Service, now time.Time) snapshot.List {
 		sl.Tasks.First(func(t *snapshot.Task) bool { return t.Unproven() && t.HasCurrentVersion() }), // a rollout's outcome
 		sl.Tasks.First(func(t *snapshot.Task) bool { return t.NodeID != "" }),                        // the node with the volumes
 	}
+	if sl.Live.Any((*snapshot.Task).Unproven) { // an update is measured by it
+		needed = append(needed, sl.Answered())
+	}
 	if specs.Managed(s) && mayFailAgain(sl.Last().Task, now) { // the status tells a crash loop by it
 		needed = append(needed, sl.Tasks.First(func(t *snapshot.Task) bool { return task.EndedByItself(t.Task) }))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/advisory"
 	"satld/internal/model/condition"
 	"satld/internal/store/storepeek"
 )
@@ -145,6 +146,9 @@ func (s *sim) step(t *api.Task) time.Duration {
 			due = due.Add(b.script.stop)
 		}
 		status.State, status.Message = api.TaskStateShutdown, "shutdown"
+		if last := condition.Of(t).Advisory; last.Finding != advisory.Unwatched {
+			condition.Condition{Stop: condition.Ended, Advisory: last}.Put(status)
+		}
 	case t.Status.State < api.TaskStatePreparing:
 		due = now
 		status.State, status.Message = api.TaskStatePreparing, "preparing"

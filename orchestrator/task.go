@@ -206,6 +206,9 @@ func StartWait(t *api.Task) time.Duration {
 	return StartLimit + wait
 }
 
+// LacksAnswerSince returns since when a task has not answered the health label of its image.
+func LacksAnswerSince(t *api.Task) time.Time { return task.LacksAnswerSince(t) }
+
 // StopWait returns how long the stop of a task may take.
 func StopWait(t *api.Task) time.Duration {
 	if bound := task.StopBound(t); bound < longestWait {

@@ -27,5 +27,6 @@ const (
 	OtherCause      NoteKind = "other-cause"      // see Diagnosis.Also
 	AwaitsMembers   NoteKind = "awaits-members"   // its rollout stops no task until more of its members serve
 	LimitsIgnored   NoteKind = "limits-ignored"   // a node does not enforce its resource limits
+	HealthLabel     NoteKind = "health-label"     // a task does not answer the health label of its image, which may be no fault
 	NodeAvoided     NoteKind = "node-avoided"     // its application is unhealthy on a node, and its traffic follows that
 )

@@ -158,6 +158,7 @@ const (
 	FirewallDrops ProblemKind = "firewall"       // another firewall of a node drops the connections to its tasks
 	OpenFiles     ProblemKind = "open-files"     // a process of the task has used up its limit
 	AppUnhealthy  ProblemKind = "application"    // the status file that the task keeps for its application is not healthy
+	ImageHealth   ProblemKind = "image-health"   // the task fails the health label of its image, and keeps its traffic
 	Overloaded    ProblemKind = "overloaded"     // the task's probe times out or cannot run, but passes late
 	Pulling       ProblemKind = "pull"           // the task still gets its image
 	NeverDue      ProblemKind = "schedule"       // the schedule of a cron job never starts it

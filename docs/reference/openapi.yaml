@@ -2462,8 +2462,9 @@ components:
         - `other-cause`: see Diagnosis.Also
         - `awaits-members`: its rollout stops no task until more of its members serve
         - `limits-ignored`: a node does not enforce its resource limits
+        - `health-label`: a task does not answer the health label of its image, which may be no fault
         - `node-avoided`: its application is unhealthy on a node, and its traffic follows that
-      enum: [no-probe, label, keys, required-missing, redirect, oom-kill, port-unused, port-shared, clients-pinned, crashes, other-cause, awaits-members, limits-ignored, node-avoided]
+      enum: [no-probe, label, keys, required-missing, redirect, oom-kill, port-unused, port-shared, clients-pinned, crashes, other-cause, awaits-members, limits-ignored, health-label, node-avoided]
     Notifications:
       type: object
       description: Notifications is the response of GET /satl/v1/notifications.
@@ -2716,11 +2717,12 @@ components:
         - `firewall`: another firewall of a node drops the connections to its tasks
         - `open-files`: a process of the task has used up its limit
         - `application`: the status file that the task keeps for its application is not healthy
+        - `image-health`: the task fails the health label of its image, and keeps its traffic
         - `overloaded`: the task's probe times out or cannot run, but passes late
         - `pull`: the task still gets its image
         - `schedule`: the schedule of a cron job never starts it
         - `overdue`: another wait has passed its deadline
-      enum: [probe, probe-port, probe-command, readiness, required, out-of-memory, exit, image, start, constraint, placement, waiting, node, withdrawn, rollout-paused, published-port, port-taken, firewall, open-files, application, overloaded, pull, schedule, overdue]
+      enum: [probe, probe-port, probe-command, readiness, required, out-of-memory, exit, image, start, constraint, placement, waiting, node, withdrawn, rollout-paused, published-port, port-taken, firewall, open-files, application, image-health, overloaded, pull, schedule, overdue]
     Processes:
       type: object
       description: Processes is the response to GET /tasks/{task}/top.

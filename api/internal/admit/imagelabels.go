@@ -3,11 +3,8 @@
 package admit
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
-	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -15,47 +12,39 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"satld/internal/host/platform"
+	"satld/internal/model/advisory"
+	"satld/internal/model/preset"
 	"satld/jail"
 )
 
-// The images of daemonless describe their needs in labels, and have no HEALTHCHECK.
-const (
-	imageProbeLabel = "io.daemonless.healthcheck-url" // a URL or, for databases, a command
-	jailAnnotation  = "org.freebsd.jail."             // a prefix; as an image's label, its value is "required" or "true"
-)
-
-// Users paste suggestions into a shell, so these match only what is literal in single quotes.
-var (
-	plainPath    = regexp.MustCompile(`^/[\w./~%?&=+:,-]{0,200}$`)
-	plainCommand = regexp.MustCompile(`^[a-z][\w ./=-]{0,200}$`)
-)
+// jailAnnotation is the prefix of the labels in which the images of daemonless name their needs, as "required" or "true".
+const jailAnnotation = "org.freebsd.jail."
 
 // probeHint returns what the warning about a missing probe continues with if the image names one, else "".
 func probeHint(spec *swarm.ServiceSpec, image v1.Config) string {
 	if hint := probeSpec(spec).InheritHint(image.Healthcheck); hint != "" {
 		return hint
 	}
-	if flags := probeFlags(image.Labels[imageProbeLabel]); flags != "" {
-		return fmt.Sprintf("; its image's label %s suggests %s", imageProbeLabel, flags)
+	flags := probeFlags(image.Labels[advisory.Label])
+	if flags == "" {
+		return ""
 	}
-	return ""
+	if preset.In(spec.Labels) && probeSpec(spec).UsesImageCommand() {
+		return fmt.Sprintf("; its image's label %s feeds only the status and updates, and suggests %s for the traffic", advisory.Label, flags)
+	}
+	return fmt.Sprintf("; its image's label %s suggests %s", advisory.Label, flags)
 }
 
-// probeFlags returns the flags of `satl service create` for a value of imageProbeLabel, or "" if there are none.
+// probeFlags returns the flags of `satl service create` for a value of advisory.Label, or "" if there are none.
 func probeFlags(value string) string {
-	if plainCommand.MatchString(value) {
-		return fmt.Sprintf("--health-cmd '%s'", value)
-	}
-	u, err := url.Parse(value)
-	if err != nil {
+	check, ok := advisory.Parse(value)
+	switch {
+	case !ok:
 		return ""
+	case check.Command != "":
+		return fmt.Sprintf("--health-cmd '%s'", check.Command)
 	}
-	port, isHTTP := map[string]string{"http": "80", "https": "443"}[u.Scheme]
-	inTask := slices.Contains([]string{"localhost", "127.0.0.1", "::1"}, u.Hostname())
-	if !isHTTP || !inTask || !plainPath.MatchString(u.RequestURI()) {
-		return ""
-	}
-	return fmt.Sprintf("--health-%s '%s' --health-port %s", u.Scheme, u.RequestURI(), cmp.Or(u.Port(), port))
+	return fmt.Sprintf("--health-%s '%s' --health-port %d", check.Scheme, check.Path, check.Port)
 }
 
 // providedParams are the needs that every jail meets. It has its own System V IPC.

@@ -27,7 +27,7 @@ const suspectTime = 30 * time.Minute
 
 // releaseProblems are the problems that a new version can bring after it has served.
 var releaseProblems = []satl.ProblemKind{
-	satl.Exits, satl.OutOfMemory, satl.ProbeFails, satl.ProbePort, satl.NotReady, satl.PortClosed, satl.OpenFiles,
+	satl.Exits, satl.OutOfMemory, satl.ProbeFails, satl.ProbePort, satl.NotReady, satl.PortClosed, satl.OpenFiles, satl.ImageHealth,
 }
 
 // recentDeploy names a deploy that has completed lately, and the command that undoes it.
@@ -65,7 +65,7 @@ func (in Input) readRecentDeploy(tx store.ReadTx) recentDeploy {
 
 func showsFailure(t *api.Task) bool {
 	c := condition.Of(t)
-	return failed(t) || c.Unhealthy() || c.Ports != nil || c.FileLimit > 0
+	return failed(t) || c.Unhealthy() || c.Ports != nil || c.FileLimit > 0 || c.Advisory.Lacks()
 }
 
 // undoes reports whether a return to target undoes what the current release has done to a service. Either may be nil.

@@ -157,7 +157,7 @@ func Of(in Input) satl.Diagnosis {
 		d.Serving, d.Stable, d.Desired = 0, 0, 0
 	}
 	d.Description, d.Probed = in.description(), in.probed()
-	d.Notes = slices.Concat(in.portNotes(all), in.appNotes(), in.limitNotes(), in.notes(d))
+	d.Notes = slices.Concat(in.portNotes(all), in.advisoryNotes(all, d.Problem), in.appNotes(), in.limitNotes(), in.notes(d))
 	return d
 }
 

@@ -5,6 +5,7 @@ package diagnosis
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/docker/go-units"
@@ -131,6 +132,9 @@ func (in Input) missedDeadline(t *api.Task) *satl.Problem {
 	if e.Failing() {
 		p = in.probeFailure(t, e)
 		p.Evidence = append(p.Evidence, why)
+	} else if state := condition.Of(t).Advisory; state.Lacks() && strings.HasSuffix(why, state.Text()) {
+		p = in.advisoryProblem(state)
+		p.Cause = why
 	}
 	return withConsole(in.about(t, p), e)
 }

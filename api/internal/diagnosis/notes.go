@@ -12,6 +12,7 @@ import (
 
 	"satld/api/satl"
 	"satld/healthcheck"
+	"satld/internal/model/advisory"
 	"satld/internal/model/condition"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskopts"
@@ -44,7 +45,7 @@ func (in Input) notes(d satl.Diagnosis) (notes []satl.Note) {
 			continue
 		}
 		c := condition.Of(t)
-		unprobed, pinned = unprobed || c.Unprobed, pinned || c.Pinned
+		unprobed, pinned = unprobed || c.Unprobed && c.Advisory.Finding == advisory.Unwatched, pinned || c.Pinned
 		if c.OOMKill && (killed == nil || t.ID < killed.ID) {
 			killed = t
 		}

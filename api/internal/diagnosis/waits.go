@@ -52,7 +52,7 @@ func (in Input) waitOf(s slot) trouble {
 	case state == api.TaskStateRunning && condition.Of(t).Overload != condition.NoOverload:
 		return trouble{explain: func() *satl.Problem { return in.about(t, in.overloaded(t)) }, since: entered(t)}
 	case state == api.TaskStateRunning:
-		return in.closedPorts(t)
+		return in.running(t)
 	case t.DesiredState == api.TaskStateReady && state == api.TaskStateReady && s.serving > 0 && !traits.TaskLifetime(t).IsJob():
 		return trouble{} // it waits for its turn, which is the rollout's matter
 	}

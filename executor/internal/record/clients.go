@@ -86,5 +86,6 @@ func (r Record) BeginsToStruggle() bool {
 		return false
 	}
 	failsProbe := r.FailingProbes > 0 && !r.Live.Waived
-	return failsProbe || r.Failing != "" || r.Load != condition.Calm
+	lapses := r.Advisory.Passed && r.Advisory.Lacks()
+	return failsProbe || lapses || r.Failing != "" || r.Load != condition.Calm
 }

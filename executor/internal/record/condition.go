@@ -58,7 +58,7 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 		c.App, c.Unprobed, c.Pinned = r.App, r.inheritsNothing(), r.Pinned
 		c.Stalled = c.Unhealthy() && r.Load == condition.Stalled
 	}
-	c.Waived, c.Lasted = r.Live.Waived, r.Alone.Lasted
+	c.Waived, c.Lasted, c.Advisory = r.Live.Waived, r.Alone.Lasted, r.AdvisoryState()
 	c.NoListener = r.NoListener // also during its stop, so that the order of its replacement stays
 	c.Starved, c.Struggled = r.Starved, r.Struggled
 	if r.AwaitsProof() {

@@ -16,6 +16,7 @@ import (
 	"satld/executor/internal/mounts"
 	"satld/healthcheck"
 	"satld/internal/host/program"
+	"satld/internal/model/advisory"
 	"satld/internal/model/condition"
 	"satld/internal/model/diskspace"
 	"satld/internal/model/guess"
@@ -74,6 +75,9 @@ type Record struct {
 	Guesses     guess.Set     `json:",omitzero"`  // about its probe
 	ImageProbe  bool          `json:",omitempty"` // the command of a task's probe is that of its image
 	FastestPass time.Duration `json:",omitempty"` // of that probe, as of its last verdict
+
+	Advisory   advisory.State `json:",omitzero"`  // see AdvisoryState
+	OwnCommand bool           `json:",omitempty"` // it does not run the command of its image
 
 	State     State
 	Frozen    bool   // paused by a commit or snapshot, not by a client: the next daemon resumes it
@@ -188,7 +192,7 @@ func (r *Record) EndRun() {
 	r.InUse, r.HandedOver, r.FailingProbes, r.Unconfirmed = false, false, 0, 0
 	r.OOMKilled, r.NodeShort, r.SnapshotOf, r.CommandAt = false, false, nil, time.Time{}
 	r.Live, r.Ready, r.Outage, r.Failing = Verdict{}, Verdict{}, condition.Outage{}, ""
-	r.InPenalty, r.LostPort, r.App = false, 0, condition.App{}
+	r.InPenalty, r.LostPort, r.App, r.Advisory = false, 0, condition.App{}, advisory.State{}
 	r.KeepsFailing, r.Pinned, r.Load, r.Overload = false, false, condition.Calm, condition.NoOverload
 	r.Signal, r.SignalAt, r.Closed, r.NoListener = 0, time.Time{}, nil, false
 	r.Sockets, r.FirstPass, r.Confirming = SocketsUnseen, time.Time{}, 0

@@ -35,6 +35,7 @@ func FillFrom(r *record.Record, img image.Image) error {
 	if len(r.Args) == 0 {
 		return fault.Invalid("no command specified, and image %s has no default one", r.Image)
 	}
+	r.OwnCommand = !slices.Equal(r.Args, slices.Concat(from.Entrypoint, from.Cmd))
 	c.Env = mergeEnv(from.Env, c.Env)
 	c.WorkingDir = cmp.Or(c.WorkingDir, from.WorkingDir)
 	c.User = cmp.Or(c.User, from.User)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/advisory"
 	"satld/internal/model/liveness"
 	"satld/internal/model/restart"
 )
@@ -38,6 +39,9 @@ type Condition struct {
 	NodeShort  bool          `json:",omitzero"` // its processes were killed because its node was short of memory, and not at its own limit
 	Starved    bool          `json:",omitzero"` // its probes are slow, and other work on its node keeps it or satld from the CPUs
 	Waived     bool          `json:",omitzero"` // it runs without the HEALTHCHECK of its image, which has never passed in its service
+
+	// Advisory is what the health label of its image says. It has no effect on its traffic. An ended task keeps it.
+	Advisory advisory.State `json:",omitzero"`
 
 	// PID is that of a stack's task which runs but has yet to pass its probe. Other services may wait only for its start.
 	PID int `json:",omitzero"`

@@ -241,11 +241,11 @@ func (s Sight) Slots() (tasks []swarm.Task, desired uint64) {
 }
 
 // serves reports whether the diagnosis has nothing against the new version. A lost node, a task that an
-// operator has withdrawn, an application's status file, overload, the host's firewall, and one closed port among several are no reasons to wait.
+// operator has withdrawn, an application's status file, an image's health label, overload, the host's firewall, and one closed port among several are no reasons to wait.
 func (s Sight) serves() bool {
 	d := s.Diagnosis
 	return d == nil || !d.State.Broken() || d.State == satl.Degraded && d.Problem != nil &&
-		slices.Contains([]satl.ProblemKind{satl.NodeLost, satl.Withdrawn, satl.PortClosed, satl.PortTaken, satl.FirewallDrops, satl.AppUnhealthy, satl.Overloaded}, d.Problem.Kind)
+		slices.Contains([]satl.ProblemKind{satl.NodeLost, satl.Withdrawn, satl.PortClosed, satl.PortTaken, satl.FirewallDrops, satl.AppUnhealthy, satl.ImageHealth, satl.Overloaded}, d.Problem.Kind)
 }
 
 // proven reports whether tasks have run for the monitor time, or a rollout has accepted them. Without a probe,

@@ -240,6 +240,9 @@ func (r Replace) Proven(s *snapshot.Snapshot) (proven bool, at time.Time) {
 	if len(r.Old) > 0 && !t.Reachable() {
 		return false, time.Time{} // its status may be from before a power cut
 	}
+	if t.OwesAnswer() && !t.State.Rollout.Promoted() {
+		return false, time.Time{}
+	}
 	window, watched := r.window(s)
 	if !watched || t.State.Rollout.Promoted() {
 		return true, time.Time{}

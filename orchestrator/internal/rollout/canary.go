@@ -114,7 +114,7 @@ func placeCanaries(s *snapshot.Snapshot) (intents []intent.Intent) {
 // soundCanaries returns the canaries that are healthy now.
 func soundCanaries(s *snapshot.Snapshot) (tasks snapshot.List) {
 	for _, p := range s.Progress() {
-		if p.New != nil && p.New.DesiredState == api.TaskStateRunning && p.New.Sound() {
+		if p.New != nil && p.New.DesiredState == api.TaskStateRunning && p.New.Sound() && !p.New.OwesAnswer() {
 			tasks = append(tasks, p.New)
 		}
 	}

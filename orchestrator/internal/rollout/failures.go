@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/api/defaults"
 
+	"satld/internal/model/advisory"
 	"satld/internal/model/condition"
 	"satld/internal/model/facts"
 	"satld/internal/model/restart"
@@ -54,6 +55,9 @@ func whyOverdue(s *snapshot.Snapshot, t *snapshot.Task) (why string, deadline ti
 	}
 	if keepsFlapping(s, t) {
 		return "it does not stay healthy for the monitor time: " + t.Status.Err, time.Time{}
+	}
+	if state := condition.Of(t.Task).Advisory; state.Finding == advisory.Restarts && t.OwesAnswer() && !t.Excused() {
+		return state.Text(), time.Time{}
 	}
 	deadline, limit := t.StartDeadline()
 	if s.Reached(deadline) {

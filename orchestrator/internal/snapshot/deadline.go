@@ -89,6 +89,8 @@ func (t *Task) ownStartDeadline(earliest time.Time) (at time.Time, limit time.Du
 		begin, limit = since, task.StartLimit
 	case t.AwaitsPort():
 		begin, limit = since, task.ListenLimit
+	case t.OwesAnswer():
+		begin, limit = task.LacksAnswerSince(t.Task), task.StartBound(t.Task)
 	default:
 		return time.Time{}, 0
 	}

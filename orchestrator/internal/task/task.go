@@ -48,6 +48,16 @@ func CreatedAt(t *api.Task) time.Time { return swarmspec.Time(t.Meta.CreatedAt) 
 // StartedAt returns when a task was due to start. Unlike Since, it stays when the daemon of its node restarts.
 func StartedAt(t *api.Task) time.Time { return loop.Later(CreatedAt(t), taskstate.Of(t).Restart.DueAt) }
 
+// LacksAnswerSince returns since when a task has not answered the health label of its image, or the time of its status
+// if the clock of its node is wrong.
+func LacksAnswerSince(t *api.Task) time.Time {
+	own, reported := condition.Of(t).Advisory.Since, Since(t)
+	if own.Before(CreatedAt(t).Add(-ClockSkew)) || own.After(reported) {
+		return reported
+	}
+	return own
+}
+
 // NewestFirst orders tasks by their creation.
 func NewestFirst(a, b *api.Task) int {
 	return cmp.Or(CreatedAt(b).Compare(CreatedAt(a)), strings.Compare(b.ID, a.ID))
@@ -236,7 +246,12 @@ func Overdue(t *api.Task, limit time.Duration) string {
 	if condition.Of(t).Unconfirmed && t.Status.Err == "" {
 		return text + ": it has not passed its probes again"
 	}
-	if ports := condition.Of(t).Ports; ports != nil && len(ports.Closed) > 0 && t.Status.Err == "" {
+	state, ports := condition.Of(t).Advisory, condition.Of(t).Ports
+	noPortOpen := ports != nil && !ports.Some
+	if state.Objects() && !noPortOpen && t.Status.Err == "" {
+		return fmt.Sprintf("after %s, %s", ShortDuration(limit), state.Text())
+	}
+	if ports != nil && len(ports.Closed) > 0 && t.Status.Err == "" {
 		return fmt.Sprintf("it does not listen on port %d after %s", ports.Closed[0].Target, ShortDuration(limit))
 	}
 	if detail := cmp.Or(t.Status.Err, t.Status.Message); detail != "" {
