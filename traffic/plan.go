@@ -85,6 +85,8 @@ func (b Backend) published() iter.Seq2[redirect.Key, redirect.Port] {
 //   - A pool belongs to one service. Two services may publish the same port for a
 //     moment, while one replaces the other. Then the one with endpoints gets the
 //     port, or the one with the smaller ID.
+//   - The pool for one address hides that for all addresses. So it also has the endpoints of
+//     that pool that belong to its service, as while an update adds or removes the address.
 //   - An address belongs to one backend. If two have the same, one whose process
 //     lives gets it.
 //   - The backends of this node see the client's address, those of other nodes do not.
@@ -143,6 +145,7 @@ func planPools(backends []*record, subnets []redirect.Subnet) []redirect.Pool {
 			}
 		}
 	}
+	includeAnyHost(claims)
 	rules := redirect.Rules{Pools: make([]redirect.Pool, 0, len(claims))}
 	// In order, so that Normalise need not merge them.
 	for _, k := range slices.SortedFunc(maps.Keys(claims), redirect.Key.Compare) {
@@ -195,6 +198,24 @@ type claim struct {
 	targets   []uint16         // of all its backends, serving or not
 	proxied   bool             // one of its backends, serving or not, expects a PROXY protocol header
 	plain     []netip.AddrPort // the endpoints that expect none
+}
+
+// includeAnyHost adds to each claim on one address what its group publishes there on all addresses.
+func includeAnyHost(claims map[redirect.Key][]claim) {
+	for k, rivals := range claims {
+		if k.AnyHost() {
+			continue
+		}
+		for _, wide := range claims[k.OnAnyHost()] {
+			i := slices.IndexFunc(rivals, func(c claim) bool { return c.group == wide.group })
+			if i < 0 {
+				continue
+			}
+			c := &rivals[i]
+			c.endpoints, c.plain = append(c.endpoints, wide.endpoints...), append(c.plain, wide.plain...)
+			c.proxied = c.proxied || wide.proxied
+		}
+	}
 }
 
 // winner returns the claim of the group that gets the port.

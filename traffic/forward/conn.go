@@ -76,7 +76,7 @@ func (s *server) hasRoom(port redirect.Key) bool {
 	}
 	own := 0
 	for c := range s.conns {
-		if c.Key.Published == port.Published {
+		if c.Key.Published == port.Published && (c.Key.AnyHost() || port.AnyHost() || c.Key.HostIP == port.HostIP) {
 			own++
 		}
 	}

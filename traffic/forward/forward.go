@@ -195,7 +195,9 @@ func (f *Forwarder) Warnings() (out []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for at, err := range f.failures {
-		out = append(out, warning(at, err))
+		if !f.elsewhere(at, err) {
+			out = append(out, warning(at, err))
+		}
 	}
 	slices.Sort(out)
 	return out

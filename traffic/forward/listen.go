@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"net/netip"
 	"slices"
 	"syscall"
@@ -25,6 +24,10 @@ var (
 type place struct {
 	proto string
 	netip.AddrPort
+}
+
+func (at place) key() redirect.Key {
+	return redirect.Key{Proto: at.proto, HostIP: at.Addr(), Published: at.Port()}
 }
 
 // socket is a bound socket, and the pool for what arrives there. It is no os.File, which would wake
@@ -60,6 +63,13 @@ func (f *Forwarder) places(ports func(uint16) bool) map[place]*pool {
 	}
 	// Last, because an empty pool for one address hides the pool for every address.
 	maps.DeleteFunc(out, func(_ place, p *pool) bool { return len(p.given.Endpoints) == 0 })
+	for at := range f.sockets {
+		// A socket on one address stays beside that on all, because closing it would reset the connections in its queue.
+		all := place{at.proto, netip.AddrPortFrom(at.key().OnAnyHost().HostIP, at.Port())}
+		if out[at] == nil && out[all] != nil {
+			out[at] = out[all]
+		}
+	}
 	return out
 }
 
@@ -90,16 +100,6 @@ func (f *Forwarder) listen(ports func(uint16) bool) {
 	}
 	wanted := f.places(ports)
 	var stops, serves []message
-	for at, s := range f.sockets {
-		if ports(at.Port()) && wanted[at] == nil {
-			s.close()
-			delete(f.sockets, at)
-			stops = append(stops, message{kind: kindStop, Proto: at.proto, Addr: at.AddrPort})
-		}
-	}
-	if len(stops) > 0 {
-		f.tell(stops...) // first, because a socket on every address excludes one on a single address
-	}
 	maps.DeleteFunc(f.failures, func(at place, _ error) bool { return ports(at.Port()) && wanted[at] == nil })
 	for at, p := range wanted {
 		s, bound := f.sockets[at]
@@ -108,7 +108,7 @@ func (f *Forwarder) listen(ports func(uint16) bool) {
 		}
 		if !bound {
 			var err error
-			if s.fd, err = bind(at); err != nil {
+			if s.fd, err = f.bindBeside(at); err != nil {
 				f.fail(at, err)
 				continue
 			}
@@ -123,49 +123,31 @@ func (f *Forwarder) listen(ports func(uint16) bool) {
 			serves = append(serves, serveMessage(at, s))
 		}
 	}
-	if len(serves) > 0 {
-		f.tell(serves...)
+	// Last, because a new socket may take over the clients of an old one.
+	for at, s := range f.sockets {
+		if ports(at.Port()) && wanted[at] == nil {
+			s.close()
+			delete(f.sockets, at)
+			stops = append(stops, message{kind: kindStop, Proto: at.proto, Addr: at.AddrPort})
+		}
+	}
+	if changes := append(serves, stops...); len(changes) > 0 {
+		f.tell(changes...)
 	}
 }
 
 // fail records why a place is not served; the caller holds the lock.
 func (f *Forwarder) fail(at place, err error) {
-	if f.failures[at] == nil || f.failures[at].Error() != err.Error() {
+	if isNew := f.failures[at] == nil || f.failures[at].Error() != err.Error(); isNew && !f.elsewhere(at, err) {
 		f.log.Warn(warning(at, err))
 	}
 	f.failures[at] = err
 }
 
-// bind returns the descriptor of a new socket for a place.
-func bind(at place) (int, error) {
-	network := at.proto + "4"
-	if at.Addr().Is6() {
-		network = at.proto + "6" // without IPv4, even on [::]
-	}
-	if at.proto == "udp" {
-		c, err := net.ListenUDP(network, net.UDPAddrFromAddrPort(at.AddrPort))
-		if err != nil {
-			return 0, err
-		}
-		defer c.Close()
-		return descriptor(c)
-	}
-	l, err := net.ListenTCP(network, net.TCPAddrFromAddrPort(at.AddrPort))
-	if err != nil {
-		return 0, err
-	}
-	defer l.Close()
-	return descriptor(l)
-}
-
-// descriptor returns a copy of a socket's descriptor.
-func descriptor(c syscall.Conn) (fd int, err error) {
-	raw, err := c.SyscallConn()
-	if err != nil {
-		return 0, err
-	}
-	controlErr := raw.Control(func(own uintptr) { fd, err = unix.FcntlInt(own, unix.F_DUPFD_CLOEXEC, 0) })
-	return fd, errors.Join(controlErr, err)
+// elsewhere reports whether a bind has failed because a port is published on an address that the host lacks. In a
+// cluster, all nodes but one do. The caller holds the lock.
+func (f *Forwarder) elsewhere(at place, err error) bool {
+	return errors.Is(err, syscall.EADDRNOTAVAIL) && !at.Addr().IsLoopback() && f.pools[at.key()] != nil
 }
 
 // warning explains why a published port is not served.

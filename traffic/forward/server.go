@@ -139,7 +139,7 @@ func (s *server) cut(targets []target) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.conns {
-		if slices.Contains(targets, c.target) {
+		if slices.ContainsFunc(targets, func(t target) bool { return t.Endpoint == c.Endpoint && t.Key.Overlaps(c.Key) }) {
 			c.reset()
 		}
 	}

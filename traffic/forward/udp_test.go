@@ -4,6 +4,7 @@ package forward
 
 import (
 	"log/slog"
+	"net"
 	"net/netip"
 	"runtime"
 	"testing"
@@ -13,7 +14,7 @@ func TestUnusedUDPPortsHaveNoBuffer(t *testing.T) {
 	const ports = 100
 	s := newServer(1, slog.Default(), func() {})
 	at := place{"udp", netip.AddrPortFrom(loopback, 0)}
-	fd, err := bind(at)
+	fd, err := bind(at, net.ListenConfig{})
 	if err != nil {
 		t.Fatal(err)
 	}

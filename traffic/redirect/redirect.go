@@ -56,6 +56,16 @@ type Key struct {
 // AnyHost reports whether the port is published on every address of its family.
 func (k Key) AnyHost() bool { return !k.HostIP.IsValid() || k.HostIP.IsUnspecified() }
 
+// OnAnyHost returns the key of the same port on every address of its family.
+func (k Key) OnAnyHost() Key {
+	if k.IPv6() {
+		k.HostIP = netip.IPv6Unspecified()
+	} else {
+		k.HostIP = netip.IPv4Unspecified()
+	}
+	return k
+}
+
 // IPv6 reports whether clients connect to the port over IPv6.
 func (k Key) IPv6() bool { return k.HostIP.Is6() }
 
