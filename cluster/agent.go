@@ -8,6 +8,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"net/netip"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -149,7 +150,7 @@ func (t *taskAgent) describe(ctx context.Context) (*api.NodeDescription, error) 
 	labels[swarmspec.AddrLabel] = t.addr
 	labels[swarmspec.CanariesLabel] = "true"
 	labels[taskopts.Label] = "true"
-	labels[portaddr.EngineLabel] = "true"
+	labels[portaddr.EngineLabel] = t.addresses()
 	delete(labels, swarmspec.DataPathLabel)
 	if t.dataPath != "" {
 		labels[swarmspec.DataPathLabel] = t.dataPath
@@ -166,4 +167,19 @@ func (t *taskAgent) describe(ctx context.Context) (*api.NodeDescription, error) 
 	}
 	d.Engine.Labels = labels
 	return d, err
+}
+
+// addresses returns the value of portaddr.EngineLabel. Each change of it costs a new session, so
+// the addresses of satld's own networks count only while a port is published there.
+func (t *taskAgent) addresses() string {
+	var published map[netip.Addr]bool
+	if table, ok := t.cfg.Traffic.(interface{ PublishedOn() map[netip.Addr]bool }); ok {
+		published = table.PublishedOn()
+	}
+	addrs, err := t.cfg.machine().Usable(published)
+	if err != nil {
+		t.log.Warn("cannot report this node's addresses", "err", err)
+		return portaddr.Unknown
+	}
+	return portaddr.Report(addrs)
 }

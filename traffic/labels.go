@@ -3,6 +3,7 @@
 package traffic
 
 import (
+	"net/netip"
 	"strings"
 	"time"
 
@@ -32,4 +33,21 @@ func (t *Table) EngineLabels() map[string]string {
 		labels[platform.FilterLabel] = "its packet filter cannot be written; `satl info` there has the error"
 	}
 	return labels
+}
+
+// PublishedOn returns the single addresses on which any backend publishes a port.
+func (t *Table) PublishedOn() map[netip.Addr]bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	addrs := make(map[netip.Addr]bool)
+	for _, records := range []map[string]*record{t.local, t.remote} {
+		for _, r := range records {
+			for _, p := range r.Ports {
+				if k := p.Key(); !k.AnyHost() {
+					addrs[k.HostIP] = true
+				}
+			}
+		}
+	}
+	return addrs
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/portaddr"
 	"satld/internal/store/records"
 )
 
@@ -19,18 +20,8 @@ const (
 	autoPortLast  = 32767
 )
 
-// portKey is a published port. It belongs to one service of the cluster. Only in host mode may
-// several services publish the same port.
-type portKey struct {
-	proto api.PortConfig_Protocol
-	port  uint32
-}
-
-// portUse says which service publishes a port.
-type portUse struct {
-	service *api.Service
-	ingress bool
-}
+// portClaims are the published ports of the cluster's services.
+type portClaims = portaddr.Claims[*api.Service]
 
 // portPlan is the result of planPorts.
 type portPlan struct {
@@ -42,28 +33,26 @@ type portPlan struct {
 
 // planPorts assigns to every service the ports that its spec requests. A service keeps an
 // automatic port over updates if the port's name, protocol, target and mode stay the same. If
-// two services request the same port, the older one gets it. The plan is empty if all services
-// have their ports.
+// two services request the same port on a common address, the older one gets it. The plan is empty
+// if all services have their ports.
 func planPorts(services []*api.Service) portPlan {
 	p := portPlan{endpoints: map[string]*api.Endpoint{}, blocked: map[string]string{}}
-	used := map[portKey]portUse{}
-	wanted := map[portKey]bool{} // requested by number, so not available as automatic ports
+	used := portClaims{}
+	wanted := map[portaddr.Number]bool{} // requested by number, so not available as automatic ports
 	var todo []*api.Service
 	for _, s := range services {
 		for _, c := range specPorts(s) {
 			if c.PublishedPort != 0 {
-				wanted[portKey{c.Protocol, c.PublishedPort}] = true
+				wanted[portaddr.NumberOf(c)] = true
 			}
 		}
 		if portsSettled(s) {
-			for _, c := range endpointPorts(s) {
-				claim(used, s, c)
-			}
+			used.Add(s, endpointPorts(s)...)
 			continue
 		}
 		todo = append(todo, s)
 		for _, c := range keptPorts(s) {
-			claim(used, s, c)
+			used.Add(s, c)
 		}
 	}
 	slices.SortFunc(todo, records.OldestFirst)
@@ -82,25 +71,23 @@ func planPorts(services []*api.Service) portPlan {
 }
 
 // assign chooses the ports of one service and marks them as used.
-func assign(s *api.Service, used map[portKey]portUse, wanted map[portKey]bool) ([]*api.PortConfig, error) {
+func assign(s *api.Service, used portClaims, wanted map[portaddr.Number]bool) ([]*api.PortConfig, error) {
 	kept := keptPorts(s)
 	var out []*api.PortConfig
 	for i, c := range specPorts(s) {
 		c = c.Copy()
 		switch {
 		case c.PublishedPort != 0:
-			u, taken := used[portKey{c.Protocol, c.PublishedPort}]
-			ingress := c.PublishMode == api.PublishModeIngress
-			if taken && u.service.ID != s.ID && (ingress || u.ingress) {
-				return nil, fmt.Errorf("port %d/%s is already published by service %s",
-					c.PublishedPort, protoName(c.Protocol), u.service.Spec.Annotations.Name)
+			if rival, found := used.Rival(c); found && rival.Holder.ID != s.ID {
+				return nil, fmt.Errorf("port %d/%s is already published by service %s%s",
+					c.PublishedPort, protoName(c.Protocol), rival.Holder.Spec.Annotations.Name, rival.Where(c))
 			}
 		case kept[i] != nil:
 			c.PublishedPort = kept[i].PublishedPort
 		default:
 			port := uint32(autoPortFirst)
 			for ; port <= autoPortLast; port++ {
-				k := portKey{c.Protocol, port}
+				k := portaddr.Number{Proto: c.Protocol, Published: port}
 				if _, taken := used[k]; !taken && !wanted[k] {
 					break
 				}
@@ -110,18 +97,10 @@ func assign(s *api.Service, used map[portKey]portUse, wanted map[portKey]bool) (
 			}
 			c.PublishedPort = port
 		}
-		claim(used, s, c)
+		used.Add(s, c)
 		out = append(out, c)
 	}
 	return out, nil
-}
-
-// claim marks a port as used by a service.
-func claim(used map[portKey]portUse, s *api.Service, c *api.PortConfig) {
-	k := portKey{c.Protocol, c.PublishedPort}
-	if u, taken := used[k]; !taken || !u.ingress {
-		used[k] = portUse{s, c.PublishMode == api.PublishModeIngress}
-	}
 }
 
 // keptPorts returns the automatic ports that a service already has, by their

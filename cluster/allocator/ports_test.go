@@ -13,6 +13,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 	"pgregory.net/rapid"
+
+	"satld/internal/model/portaddr"
 )
 
 func ingress(published, target uint32) *api.PortConfig {
@@ -28,6 +30,11 @@ func host(published, target uint32) *api.PortConfig {
 func udp(published, target uint32) *api.PortConfig {
 	p := ingress(published, target)
 	p.Protocol = api.ProtocolUDP
+	return p
+}
+
+func on(addrs string, p *api.PortConfig) *api.PortConfig {
+	p.Name = "@addresses=" + addrs
 	return p
 }
 
@@ -72,6 +79,12 @@ func TestPlanPorts(t *testing.T) {
 			map[string][]uint32{"a": {80}, "bb": {80}}, nil},
 		{"host mode against ingress", []*api.Service{portService("a", host(80, 1)), portService("bb", ingress(80, 2))},
 			map[string][]uint32{"a": {80}, "bb": nil}, map[string]string{"bb": "port 80/tcp is already published by service name-a"}},
+		{"addresses apart", []*api.Service{portService("a", on("192.0.2.1", ingress(80, 1)), on("192.0.2.3", ingress(80, 3))), portService("bb", on("192.0.2.2", ingress(80, 2)))},
+			map[string][]uint32{"a": {80, 80}, "bb": {80}}, nil},
+		{"the same address", []*api.Service{portService("a", on("192.0.2.1,192.0.2.2", ingress(80, 1))), portService("bb", on("192.0.2.2", ingress(80, 2)))},
+			map[string][]uint32{"a": {80}, "bb": nil}, map[string]string{"bb": "port 80/tcp is already published by service name-a on 192.0.2.2"}},
+		{"automatic ones differ on any address", []*api.Service{portService("a", on("192.0.2.1", ingress(0, 1))), portService("bb", on("192.0.2.2", ingress(0, 2)))},
+			map[string][]uint32{"a": {30000}, "bb": {30001}}, nil},
 		{"no endpoint", []*api.Service{{ID: "a"}}, map[string][]uint32{"a": nil}, nil},
 	} {
 		p := planPorts(c.services)
@@ -170,7 +183,7 @@ func TestPlanPortsProperties(t *testing.T) {
 			}
 			p := planPorts(all)
 			applyPorts(all, p)
-			owner := map[portKey]string{}
+			owner := map[portaddr.Number]string{}
 			for _, s := range all {
 				if was, ok := before[s.ID]; ok && !reflect.DeepEqual(was, published(s)) {
 					t.Fatalf("settled service %s went from %v to %v", s.ID, was, published(s))
@@ -182,7 +195,7 @@ func TestPlanPortsProperties(t *testing.T) {
 					continue // its old ports are as before; tasks wait
 				}
 				for _, c := range endpointPorts(s) {
-					k := portKey{c.Protocol, c.PublishedPort}
+					k := portaddr.NumberOf(c)
 					if o, taken := owner[k]; taken && o != s.ID && c.PublishMode == api.PublishModeIngress {
 						t.Fatalf("port %v of %s is also %s's", k, s.ID, o)
 					}

@@ -11,18 +11,19 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/portaddr"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator"
 )
 
 // room is what a node has left for tasks, as the scheduler counts it.
 type room struct {
-	memory, cpu int64           // bytes and billionths of a processor
-	ports       map[string]bool // published on the node itself, and in use
+	memory, cpu int64                      // bytes and billionths of a processor
+	ports       portaddr.Claims[*api.Task] // published on the node itself, and in use
 }
 
 func roomOn(tx store.ReadTx, n *api.Node) room {
-	r := room{ports: make(map[string]bool)}
+	r := room{ports: portaddr.Claims[*api.Task]{}}
 	if d := n.Description; d != nil && d.Resources != nil {
 		r.memory, r.cpu = d.Resources.MemoryBytes, d.Resources.NanoCPUs
 	}
@@ -53,11 +54,10 @@ func (r *room) take(t *api.Task) (short string) {
 		if p.PublishMode != api.PublishModeHost || p.PublishedPort == 0 {
 			continue
 		}
-		port := fmt.Sprintf("port %d/%s", p.PublishedPort, strings.ToLower(p.Protocol.String()))
-		if r.ports[port] {
-			short = port + ", which another task has there"
+		for range r.ports.Overlapping(p) {
+			short = fmt.Sprintf("port %d/%s, which another task has there", p.PublishedPort, strings.ToLower(p.Protocol.String()))
 		}
-		r.ports[port] = true
+		r.ports.Add(t, p)
 	}
 	return short
 }

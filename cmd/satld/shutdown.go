@@ -99,7 +99,8 @@ func (d *daemon) pools() []redirect.Pool {
 func (d *daemon) portEndpoints(p porthealth.Port) (endpoints []netip.AddrPort, current bool) {
 	current = d.traffic.Written() && reason.FilterWorks(d.host.filterProblem())
 	for _, pool := range d.pools() {
-		if pool.Published == p.Number && pool.Proto == p.Proto && len(pool.Endpoints) > 0 { // IPv4 comes first
+		onAddress := !p.Addr.IsValid() || p.Addr == pool.HostIP
+		if onAddress && pool.Published == p.Number && pool.Proto == p.Proto && len(pool.Endpoints) > 0 { // IPv4 comes first
 			return pool.Endpoints, current
 		}
 	}

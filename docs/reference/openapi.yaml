@@ -352,7 +352,7 @@ paths:
         - name: port
           in: path
           required: true
-          description: The number of a published port.
+          description: 'The number of a published port. For a port on one address, that comes first: 192.0.2.1:80.'
           schema: {type: string}
         - name: protocol
           in: path
@@ -382,7 +382,7 @@ paths:
         - name: port
           in: path
           required: true
-          description: The number of a published port.
+          description: 'The number of a published port. For a port on one address, that comes first: 192.0.2.1:80.'
           schema: {type: string}
         - name: protocol
           in: path
@@ -404,7 +404,7 @@ paths:
         - name: port
           in: path
           required: true
-          description: The number of a published port.
+          description: 'The number of a published port. For a port on one address, that comes first: 192.0.2.1:80.'
           schema: {type: string}
         - name: protocol
           in: path
@@ -435,7 +435,7 @@ paths:
         - name: port
           in: path
           required: true
-          description: The number of a published port.
+          description: 'The number of a published port. For a port on one address, that comes first: 192.0.2.1:80.'
           schema: {type: string}
       responses:
         "200":
@@ -460,7 +460,7 @@ paths:
         - name: port
           in: path
           required: true
-          description: The number of a published port.
+          description: 'The number of a published port. For a port on one address, that comes first: 192.0.2.1:80.'
           schema: {type: string}
       responses:
         "200":
@@ -477,7 +477,7 @@ paths:
         - name: port
           in: path
           required: true
-          description: The number of a published port.
+          description: 'The number of a published port. For a port on one address, that comes first: 192.0.2.1:80.'
           schema: {type: string}
       responses:
         "200":
@@ -2457,6 +2457,7 @@ components:
         - `oom-kill`: a task runs on after the kernel has killed one of its processes for memory
         - `port-unused`: nothing listens where one of several published ports leads
         - `port-shared`: a process of a host has a published port too
+        - `address-missing`: no node has an address on which it publishes a port
         - `clients-pinned`: they keep their connections, so tasks that were added get no requests
         - `crashes`: it crashes again and again, although it may serve now
         - `other-cause`: see Diagnosis.Also
@@ -2464,7 +2465,7 @@ components:
         - `limits-ignored`: a node does not enforce its resource limits
         - `health-label`: a task does not answer the health label of its image, which may be no fault
         - `node-avoided`: its application is unhealthy on a node, and its traffic follows that
-      enum: [no-probe, label, keys, required-missing, redirect, oom-kill, port-unused, port-shared, clients-pinned, crashes, other-cause, awaits-members, limits-ignored, health-label, node-avoided]
+      enum: [no-probe, label, keys, required-missing, redirect, oom-kill, port-unused, port-shared, address-missing, clients-pinned, crashes, other-cause, awaits-members, limits-ignored, health-label, node-avoided]
     Notifications:
       type: object
       description: Notifications is the response of GET /satl/v1/notifications.

@@ -65,7 +65,7 @@ var variables = map[string]string{
 	"app":      "The name of an application.",
 	"volume":   "The name of a volume.",
 	"snapshot": "The name of a snapshot.",
-	"port":     "The number of a published port.",
+	"port":     "The number of a published port. For a port on one address, that comes first: 192.0.2.1:80.",
 	"protocol": "tcp, udp or sctp.",
 }
 

@@ -4,8 +4,6 @@ package forward
 
 import (
 	"errors"
-	"fmt"
-	"net/netip"
 	"runtime"
 	"slices"
 	"syscall"
@@ -18,28 +16,31 @@ import (
 // mostTaken limits the result of Taken, which the cluster stores.
 const mostTaken = 32
 
-// Taken returns the published ports that another process of the host has over IPv4, such as "8080/tcp", in order.
+// Taken returns the published ports that another process of the host has over IPv4, such as "8080/tcp" or "192.0.2.1:80/tcp", in order.
 // A port stays among them for as long as that lasts, because a service without tasks has no pool.
 func (f *Forwarder) Taken() (ports []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	own := make(map[uint16]netip.Addr)
+	own, refused := make(map[uint16][]redirect.Key), make(map[uint16][]redirect.Key)
 	for at := range f.sockets {
-		if at.proto == "tcp" && at.Addr().Is4() && !own[at.Port()].IsUnspecified() {
-			own[at.Port()] = at.Addr()
-		}
+		own[at.Port()] = append(own[at.Port()], at.key())
 	}
-	refused := make(map[uint16]bool)
 	for at, err := range f.failures {
-		refused[at.Port()] = refused[at.Port()] || at.Addr().Is4() && errors.Is(err, syscall.EADDRINUSE)
+		if errors.Is(err, syscall.EADDRINUSE) {
+			refused[at.Port()] = append(refused[at.Port()], at.key())
+		}
 	}
 	var taken []redirect.Key
 	for _, k := range slices.Concat(f.taken, f.published) {
-		// FreeBSD lets a socket on all addresses be bound beside those on single ones.
-		held, holds := own[k.Published]
-		holds = holds && k.Proto == "tcp" && (runtime.GOOS != "freebsd" || held.IsUnspecified() || !k.AnyHost())
-		if len(taken) < mostTaken && !slices.Contains(taken, k) && (k.Proto == "tcp" && refused[k.Published] || !holds && inUse(k)) {
-			taken, ports = append(taken, k), append(ports, fmt.Sprint(k.Published, "/", k.Proto))
+		if len(taken) == mostTaken || slices.Contains(taken, k) {
+			continue
+		}
+		holds := slices.ContainsFunc(own[k.Published], func(held redirect.Key) bool {
+			// FreeBSD lets a socket on all addresses be bound beside those on single ones.
+			return held.Overlaps(k) && (runtime.GOOS != "freebsd" || held.AnyHost() || !k.AnyHost())
+		})
+		if slices.ContainsFunc(refused[k.Published], k.Overlaps) || !holds && inUse(k) {
+			taken, ports = append(taken, k), append(ports, k.String())
 		}
 	}
 	f.taken = taken

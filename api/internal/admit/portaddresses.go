@@ -5,10 +5,11 @@ package admit
 import (
 	"errors"
 	"fmt"
-	"net/netip"
+	"slices"
 	"syscall"
 
 	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/objects"
 	"satld/executor"
@@ -40,18 +41,20 @@ func (k *Checker) checkPortNodes(spec *swarm.ServiceSpec) error {
 	return nil
 }
 
-// addressWarnings warns about addresses of ports that this node lacks. Another node may have them.
-func (k *Checker) addressWarnings(spec *swarm.ServiceSpec) (warnings []string) {
-	if spec.EndpointSpec == nil {
+// addressWarnings warns about addresses of ports that no node is known to have. They are not refused, because
+// an alias can be added later.
+func (k *Checker) addressWarnings(spec *api.ServiceSpec) (warnings []string) {
+	if spec.Endpoint == nil {
 		return nil
 	}
-	seen := make(map[netip.Addr]bool)
-	for _, p := range spec.EndpointSpec.Ports {
-		for _, a := range portaddr.Addrs(p.Name) {
-			if a.IsValid() && !seen[a] && errors.Is(executor.CheckHostPort("udp", a.String(), 0), syscall.EADDRNOTAVAIL) {
-				warnings = append(warnings, fmt.Sprintf("service %s: node %s does not have the address %s: its ports answer only on a node that has it", spec.Name, k.NodeName, a))
-			}
-			seen[a] = true
+	for _, a := range portaddr.Singles(spec.Endpoint.Ports...) {
+		// This node is asked directly, because its last report may be older than the alias.
+		if !errors.Is(executor.CheckHostPort("udp", a.String(), 0), syscall.EADDRNOTAVAIL) {
+			continue
+		}
+		if !slices.ContainsFunc(objects.Nodes(k.Cluster), func(n *api.Node) bool { return portaddr.NodeHas(n, a) }) {
+			warnings = append(warnings, fmt.Sprintf("service %s: no node has reported the address %s, and its ports answer only on a node that has it: add it with %s",
+				spec.Annotations.Name, a, portaddr.AliasAdvice(a)))
 		}
 	}
 	return warnings

@@ -3,10 +3,10 @@
 package admit
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
+	"syscall"
 
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
@@ -16,9 +16,10 @@ import (
 	"satld/healthcheck"
 	"satld/internal/util/fault"
 	"satld/swarmspec"
+	"satld/traffic/redirect"
 )
 
-// admitPorts checks the published ports of a service. SwarmKit refuses ports that
+// admitPorts checks the published ports of a service. The leader refuses ports that
 // another service in the cluster publishes.
 func admitPorts(spec *swarm.ServiceSpec) error {
 	e := spec.EndpointSpec
@@ -63,48 +64,89 @@ func publishedPorts(spec *swarm.ServiceSpec) []healthcheck.PublishedPort {
 	return ports
 }
 
-// portKey identifies a port of a host.
-type portKey struct {
-	proto string
-	port  uint32
-}
-
-func keyOf(p swarm.PortConfig) portKey {
-	return portKey{string(cmp.Or(p.Protocol, swarm.PortConfigProtocolTCP)), p.PublishedPort}
-}
-
 // portWarnings warns about published ports that a `docker run` container or a
 // process on this node already uses. They are not refused, because the service may
 // run on other nodes. Ports that the service already had are not checked again.
-func (k *Checker) portWarnings(spec *swarm.ServiceSpec, current *api.Service) []string {
-	if spec.EndpointSpec == nil || !slices.ContainsFunc(spec.EndpointSpec.Ports, func(p swarm.PortConfig) bool { return p.PublishedPort != 0 }) {
+func (k *Checker) portWarnings(spec *api.ServiceSpec, current *api.Service) (warnings []string) {
+	if spec.Endpoint == nil || !slices.ContainsFunc(spec.Endpoint.Ports, func(p *api.PortConfig) bool { return p.PublishedPort != 0 }) {
 		return nil
 	}
-	had := make(map[portKey]bool)
+	had := portUsers{}
 	if current != nil && current.Spec.Endpoint != nil {
 		for _, p := range current.Spec.Endpoint.Ports {
-			had[portKey{strings.ToLower(p.Protocol.String()), p.PublishedPort}] = true
+			had.add(spec.Annotations.Name, swarmspec.Ports(p))
 		}
 	}
-	containers := publishingContainers(k.Containers.List())
-	var warnings []string
-	for _, p := range spec.EndpointSpec.Ports {
-		key := keyOf(p)
-		if p.PublishedPort == 0 || had[key] {
-			continue
+	containers, tasks := portUsers{}, portUsers{}
+	for _, c := range k.Containers.List() {
+		switch {
+		case !c.State.Live(): // a stopped container holds no port
+		case c.TaskID == "":
+			containers.add(c.Name, c.Ports)
+		default:
+			tasks.add(c.Name, c.Ports)
 		}
-		if name, taken := containers[key]; taken {
-			warnings = append(warnings, fmt.Sprintf("port %d/%s is published by container %s on node %s: new connections there may reach the container instead of service %s",
-				p.PublishedPort, key.proto, name, k.NodeName, spec.Name))
-		} else if busy := k.PortBusy(key.proto, p.PublishedPort); busy && key.proto == "tcp" && expectsHeader(spec) {
-			warnings = append(warnings, fmt.Sprintf("port %d/%s is in use by a process on node %s: new connections there reach that process and not service %s, because satld cannot listen on the port",
-				p.PublishedPort, key.proto, k.NodeName, spec.Name))
-		} else if busy {
-			warnings = append(warnings, fmt.Sprintf("port %d/%s is in use by a process on node %s: while service %s publishes it, new connections reach the service and not that process",
-				p.PublishedPort, key.proto, k.NodeName, spec.Name))
+	}
+	for _, published := range spec.Endpoint.Ports {
+		for _, p := range swarmspec.SetProxyProtocol(swarmspec.Ports(published), spec.Annotations.Labels) {
+			// satld itself may listen for a task whose service has just given the port up.
+			if p.Published == 0 || had.find(p) != "" || tasks.find(p) != "" {
+				continue
+			}
+			if warning := k.portWarning(spec.Annotations.Name, p, containers.find(p)); warning != "" {
+				warnings = append(warnings, warning)
+			}
 		}
 	}
 	return warnings
+}
+
+// portWarning returns the warning about one port of a service, or "". container publishes it too, or is "".
+func (k *Checker) portWarning(service string, p redirect.Port, container string) string {
+	switch {
+	case container != "":
+		return fmt.Sprintf("port %s is published by container %s on node %s: new connections there may reach the container instead of service %s",
+			p.Key(), container, k.NodeName, service)
+	case !k.processUses(p.Key()):
+		return ""
+	case p.ProxyProtocol:
+		return fmt.Sprintf("port %s is in use by a process on node %s: new connections there reach that process and not service %s, because satld cannot listen on the port",
+			p.Key(), k.NodeName, service)
+	}
+	return fmt.Sprintf("port %s is in use by a process on node %s: while service %s publishes it, new connections reach the service and not that process",
+		p.Key(), k.NodeName, service)
+}
+
+// processUses reports whether a process of this node listens on a port at its address.
+func (k *Checker) processUses(port redirect.Key) bool {
+	if port.AnyHost() {
+		return k.PortBusy(port.Proto, uint32(port.Published))
+	}
+	return errors.Is(executor.CheckHostPort(port.Proto, port.HostIP.String(), uint32(port.Published)), syscall.EADDRINUSE)
+}
+
+// portUsers has the names of those that publish ports, by the number of the port.
+type portUsers map[uint16]map[redirect.Key]string
+
+func (u portUsers) add(name string, ports []redirect.Port) {
+	for _, p := range ports {
+		if u[p.Published] == nil {
+			u[p.Published] = make(map[redirect.Key]string)
+		}
+		for _, key := range p.Keys() {
+			u[p.Published][key] = name
+		}
+	}
+}
+
+// find returns the name of one that has a port on a common address, or "".
+func (u portUsers) find(p redirect.Port) string {
+	for key, name := range u[p.Published] {
+		if slices.ContainsFunc(p.Keys(), key.Overlaps) {
+			return name
+		}
+	}
+	return ""
 }
 
 // encryptionWarnings warns if a service in an encrypted network gets connections through an ingress network that is not.
@@ -123,21 +165,6 @@ func (k *Checker) encryptionWarnings(spec *api.ServiceSpec) (warnings []string) 
 	}
 	return []string{"connections to published ports reach tasks on other nodes through the ingress network, which is not encrypted: " +
 		"to change that, create it again with --ingress --opt encrypted"}
-}
-
-// publishingContainers returns the names of running `docker run` containers by
-// published port. A stopped container holds no port.
-func publishingContainers(list []executor.Snapshot) map[portKey]string {
-	names := make(map[portKey]string)
-	for _, c := range list {
-		if c.TaskID != "" || !c.State.Live() {
-			continue
-		}
-		for _, p := range c.Ports {
-			names[portKey{p.Proto, uint32(p.Published)}] = c.Name
-		}
-	}
-	return names
 }
 
 // PortInUse reports whether a process on this host uses a port. It ignores those that listen on

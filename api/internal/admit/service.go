@@ -50,7 +50,6 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 	if err := cmp.Or(k.checkPortNodes(spec), k.checkReplicaID(spec)); err != nil {
 		return nil, Result{}, err
 	}
-	admitted.Warnings = append(admitted.Warnings, k.addressWarnings(spec)...)
 	admitted.Warnings = append(admitted.Warnings, k.releaseWarnings(spec)...)
 	admitted.Warnings = append(admitted.Warnings, k.deviceWarnings(spec)...)
 	admitted.Warnings = append(admitted.Warnings, k.probeProgramWarnings(spec, admitted.Probe)...)
@@ -65,8 +64,9 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 	if onHost && admitted.Published != "" {
 		admitted.Warnings = append(admitted.Warnings, fmt.Sprintf("service %s: published ports are discarded when using host network mode", spec.Name))
 	} else {
-		admitted.Warnings = append(admitted.Warnings, k.portWarnings(spec, current)...)
+		admitted.Warnings = append(admitted.Warnings, k.portWarnings(grpcSpec, current)...)
 	}
+	admitted.Warnings = append(admitted.Warnings, k.addressWarnings(grpcSpec)...)
 	admitted.Warnings = append(admitted.Warnings, singleReplicaWarnings(spec, admitted.Probe.Settings.Profile)...)
 	admitted.Warnings = append(admitted.Warnings, canaryWarnings(spec, onHost)...)
 	admitted.Warnings = append(admitted.Warnings, k.encryptionWarnings(grpcSpec)...)
@@ -95,6 +95,7 @@ func (k *Checker) Preview(spec *swarm.ServiceSpec, current *api.Service) (next *
 	}
 	admitted.Warnings = append(admitted.Warnings, k.deviceWarnings(spec)...)
 	admitted.Warnings = append(admitted.Warnings, k.probeProgramWarnings(spec, admitted.Probe)...)
+	admitted.Warnings = append(admitted.Warnings, k.addressWarnings(next)...)
 	admitted.Warnings = append(admitted.Warnings, majorityWarnings(current, next)...)
 	return next, append(admitted.Warnings, escape.Lines(hostAccessWarnings(current, next))...), nil
 }

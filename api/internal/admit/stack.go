@@ -13,6 +13,7 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
+	"satld/internal/model/portaddr"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -107,53 +108,46 @@ func (k *Checker) Stack(stack satl.Stack) error {
 				return inStack(spec, under("networks", err))
 			}
 		}
-		if err := claimPorts(ports, spec); err != nil {
+		if err := claimPorts(ports, converted); err != nil {
 			return inStack(spec, under("ports", err))
 		}
 	}
 	return objects.CheckLimits(k.Cluster, specs)
 }
 
-// publishedByOthers returns the names of the services in the cluster by the port that they
-// publish on every node, without those that the stack replaces or removes.
-func (k *Checker) publishedByOthers(stack satl.Stack) map[portKey]string {
-	ports := make(map[portKey]string)
+// publishedByOthers returns the ports of the services in the cluster with their names, without those
+// that the stack replaces or removes.
+func (k *Checker) publishedByOthers(stack satl.Stack) portaddr.Claims[string] {
+	ports := portaddr.Claims[string]{}
 	for _, s := range objects.Services(k.Cluster) {
 		name := s.Spec.Annotations.Name
 		if slices.Contains(stack.Remove, name) || slices.ContainsFunc(stack.Services, func(r swarm.ServiceSpec) bool { return r.Name == name }) {
 			continue
 		}
-		var published []*api.PortConfig
 		switch {
 		case s.Endpoint != nil: // with the ports that the cluster picked
-			published = s.Endpoint.Ports
+			ports.Add(name, s.Endpoint.Ports...)
 		case s.Spec.Endpoint != nil:
-			published = s.Spec.Endpoint.Ports
-		}
-		for _, p := range published {
-			if p.PublishMode == api.PublishModeIngress {
-				ports[portKey{strings.ToLower(p.Protocol.String()), p.PublishedPort}] = name
-			}
+			ports.Add(name, s.Spec.Endpoint.Ports...)
 		}
 	}
 	return ports
 }
 
-// claimPorts adds the ports that a service publishes on every node, and returns an error if
-// another service has one of them. That is SwarmKit's rule, and its text.
-func claimPorts(taken map[portKey]string, spec *swarm.ServiceSpec) error {
-	if spec.EndpointSpec == nil {
+// claimPorts adds the ports of a service, and returns an error if the leader would refuse one of them.
+func claimPorts(taken portaddr.Claims[string], spec *api.ServiceSpec) error {
+	if spec.Endpoint == nil {
 		return nil
 	}
-	for _, p := range spec.EndpointSpec.Ports {
-		if p.PublishedPort == 0 || p.PublishMode == swarm.PortConfigPublishModeHost {
-			continue
-		}
-		if other, used := taken[keyOf(p)]; used && other != spec.Name {
-			return fault.Invalid("port '%d' is already in use by service '%s'", p.PublishedPort, other)
-		}
-		taken[keyOf(p)] = spec.Name
+	if err := portaddr.CheckDistinct(spec.Endpoint.Ports); err != nil {
+		return fault.Invalid("%v", err)
 	}
+	for _, p := range spec.Endpoint.Ports {
+		if rival, found := taken.Rival(p); found {
+			return fault.Invalid("port '%d' is already in use by service '%s'%s", p.PublishedPort, rival.Holder, rival.Where(p))
+		}
+	}
+	taken.Add(spec.Annotations.Name, spec.Endpoint.Ports...)
 	return nil
 }
 

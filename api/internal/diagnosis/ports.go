@@ -4,6 +4,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,11 +16,13 @@ import (
 	"satld/internal/host/platform"
 	"satld/internal/model/condition"
 	"satld/internal/model/facts"
+	"satld/internal/model/portaddr"
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/orchestrator"
 	"satld/swarmspec"
+	"satld/traffic/redirect"
 )
 
 // wrongAddressLimit is how long a task may listen on a published port at an address that clients do not reach.
@@ -119,27 +122,53 @@ func (in Input) takenPorts() (all []takenPort) {
 		return nil
 	}
 	for _, p := range in.Service.Endpoint.Ports {
-		var hosts []string
-		var name string
-		for id, n := range in.Nodes {
-			taken := swarmspec.EngineLabel(n, platform.TakenPortsLabel)
-			if taken == "" || n.Status.State == api.NodeStatus_DOWN {
-				continue
+		for _, port := range swarmspec.Ports(p) {
+			if hosts := in.hostsWithProcessOn(p, port.Key()); hosts != nil {
+				all = append(all, takenPort{
+					text:   fmt.Sprintf("a process of the host has port %s on node %s", port.Key(), strings.Join(hosts, ", ")),
+					blocks: p.Protocol == api.ProtocolTCP && in.Service.Spec.Annotations.Labels[orchestrator.LabelProxyProtocol] != "",
+				})
 			}
-			name = fmt.Sprint(p.PublishedPort, "/", objects.Lower(p.Protocol))
-			here := func(t *api.Task) bool { return t.NodeID == id && t.DesiredState <= api.TaskStateCompleted }
-			if slices.Contains(strings.Fields(taken), name) && (p.PublishMode == api.PublishModeIngress || slices.ContainsFunc(in.Tasks, here)) {
-				hosts = append(hosts, fault.Line(objects.HostName(n)))
-			}
-		}
-		if slices.Sort(hosts); hosts != nil {
-			all = append(all, takenPort{
-				text:   fmt.Sprintf("a process of the host has port %s on node %s", name, strings.Join(hosts, ", ")),
-				blocks: p.Protocol == api.ProtocolTCP && in.Service.Spec.Annotations.Labels[orchestrator.LabelProxyProtocol] != "",
-			})
 		}
 	}
 	return all
+}
+
+// hostsWithProcessOn returns the sorted names of the nodes that publish a port, and report it as taken at one of its addresses.
+func (in Input) hostsWithProcessOn(p *api.PortConfig, at redirect.Key) (hosts []string) {
+	for id, n := range in.Nodes {
+		taken := swarmspec.EngineLabel(n, platform.TakenPortsLabel)
+		if taken == "" || n.Status.State == api.NodeStatus_DOWN {
+			continue
+		}
+		name := at
+		if portaddr.CannotShare(n) { // it reports no addresses
+			name = at.OnAnyHost()
+		}
+		here := func(t *api.Task) bool { return t.NodeID == id && t.DesiredState <= api.TaskStateCompleted }
+		if slices.Contains(strings.Fields(taken), name.String()) && (p.PublishMode == api.PublishModeIngress || slices.ContainsFunc(in.Tasks, here)) {
+			hosts = append(hosts, fault.Line(objects.HostName(n)))
+		}
+	}
+	slices.Sort(hosts)
+	return hosts
+}
+
+// missingAddresses returns a note for each address of the service's ports that no node has.
+func (in Input) missingAddresses() (notes []satl.Note) {
+	if in.Service.Endpoint == nil || len(in.Nodes) == 0 {
+		return nil
+	}
+	for _, a := range portaddr.Singles(in.Service.Endpoint.Ports...) {
+		mayHave := func(n *api.Node) bool { return !portaddr.NodeLacks(n, a) }
+		if !slices.ContainsFunc(slices.Collect(maps.Values(in.Nodes)), mayHave) {
+			notes = append(notes, satl.Note{
+				Kind: satl.AddressMissing, Text: fmt.Sprintf("no node has the address %s, so its ports there do not answer", a),
+				Advice: "Add it with " + portaddr.AliasAdvice(a) + ", and to the node's configuration for the next boot.",
+			})
+		}
+	}
+	return notes
 }
 
 const freeThePort = "Stop that process, or publish another port. On the node, `ss -lnp` or FreeBSD's `sockstat -l` names it."
@@ -159,6 +188,7 @@ func (in Input) blockedPort() trouble {
 
 // portNotes returns the remarks about published ports.
 func (in Input) portNotes(slots []slot) (notes []satl.Note) {
+	notes = in.missingAddresses()
 	for _, port := range in.takenPorts() {
 		if !port.blocks {
 			notes = append(notes, satl.Note{Kind: satl.PortShared, Text: port.text + ", and answers there whenever no task serves", Advice: freeThePort})

@@ -12,6 +12,7 @@ import (
 	"satld/internal/host/platform"
 	"satld/internal/model/condition"
 	"satld/internal/model/facts"
+	"satld/internal/model/portaddr"
 	"satld/orchestrator"
 )
 
@@ -38,6 +39,16 @@ func TestPublishedPorts(t *testing.T) {
 		{"degraded: a process of the host has port 8080/tcp on node n2, and gets the service's clients there", func(w *world, _ *api.Task) {
 			taken(w)
 			w.Service.Spec.Annotations.Labels = map[string]string{orchestrator.LabelProxyProtocol: "v2"}
+		}},
+		{"healthy: all tasks serve; a process of the host has port 192.0.2.1:8080/tcp on node n2, and answers there whenever no task serves", func(w *world, _ *api.Task) {
+			w.Nodes["n2"].Description.Engine = &api.EngineDescription{Labels: map[string]string{platform.TakenPortsLabel: "192.0.2.1:8080/tcp 192.0.2.3:8080/tcp"}}
+			w.Service.Endpoint.Ports[0].Name = "@addresses=192.0.2.1,192.0.2.2" // the nodes have not listed theirs
+		}},
+		{"healthy: all tasks serve; no node has the address 192.0.2.2, so its ports there do not answer", func(w *world, _ *api.Task) {
+			for _, n := range w.Nodes {
+				n.Description.Engine = &api.EngineDescription{Labels: map[string]string{portaddr.EngineLabel: "192.0.2.1 192.0.2.20"}}
+			}
+			w.Service.Endpoint.Ports[0].Name = "@addresses=127.0.0.1,192.0.2.1,192.0.2.2"
 		}},
 		{"down: has exited with code 0 and is not restarted, so nothing serves port 8080", func(_ *world, t *api.Task) {
 			t.Spec.Restart, t.Status.State = &api.RestartPolicy{Condition: api.RestartOnFailure}, api.TaskStateCompleted

@@ -3,6 +3,7 @@
 package guard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -22,6 +23,7 @@ import (
 	"satld/internal/model/reason"
 	"satld/internal/model/stacks"
 	"satld/internal/store/limits"
+	"satld/internal/store/storepeek"
 	"satld/raft"
 )
 
@@ -218,11 +220,11 @@ func (l limited) CreateService(ctx context.Context, r *api.CreateServiceRequest)
 		defer release()
 		return l.ControlServer.CreateService(ctx, r)
 	}
-	return checked(ctx, l, r, l.ControlServer.CreateService, func(tx store.ReadTx) error {
+	return checked(ctx, l, r, l.createService, func(tx store.ReadTx) error {
 		if r.Spec == nil {
 			return nil
 		}
-		return limits.CheckServices(tx, r.Spec)
+		return cmp.Or(limits.CheckServices(tx, r.Spec), checkPorts(tx, nil, r.Spec, storepeek.EachService(tx)))
 	})
 }
 
@@ -232,10 +234,11 @@ func (l limited) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 		if old == nil || r.Spec == nil {
 			return nil
 		}
+		next := r.Spec
 		if r.Rollback == api.UpdateServiceRequest_PREVIOUS && old.PreviousSpec != nil {
-			return limits.CheckServices(tx, old.PreviousSpec)
+			next = old.PreviousSpec
 		}
-		return limits.CheckServices(tx, r.Spec)
+		return cmp.Or(limits.CheckServices(tx, next), checkPorts(tx, old, next, storepeek.EachService(tx)))
 	})
 }
 

@@ -77,21 +77,31 @@ func (w *stackWriter) keepReplicas() {
 	}
 }
 
+// servicesAfter yields the stored services, those of the step with their next specs. So a port may
+// move between these. The allocator hands it over.
+func (w *stackWriter) servicesAfter(yield func(*api.Service) bool) {
+	for s := range storepeek.EachService(w.tx) {
+		if i := slices.Index(w.names, s.Spec.Annotations.Name); i >= 0 {
+			s = &api.Service{ID: s.ID, Spec: *w.specs[i]}
+		}
+		if !yield(s) {
+			return
+		}
+	}
+}
+
 // write creates or updates a service, after SwarmKit has done so in a copy of what it reads.
 func (w *stackWriter) write(ctx context.Context, spec *api.ServiceSpec) error {
 	old := storepeek.ServiceNamed(w.tx, spec.Annotations.Name)
-	snapshot := referable(w.tx, old, spec)
-	for _, other := range snapshot.Services {
-		// A port may move between the services of a step. The allocator hands it over.
-		if i := slices.Index(w.names, other.Spec.Annotations.Name); i >= 0 && w.specs[i] != spec {
-			other.Endpoint, other.Spec.Endpoint = nil, w.specs[i].Endpoint
-		}
+	if err := checkPorts(w.tx, old, spec, w.servicesAfter); err != nil {
+		return err
 	}
+	snapshot := referable(w.tx, old, spec)
 	if old == nil {
 		if err := w.identify(spec); err != nil {
 			return err
 		}
-		created, err := rehearse(ctx, snapshot, api.ControlServer.CreateService, &api.CreateServiceRequest{Spec: spec})
+		created, err := rehearseCreate(ctx, snapshot, spec)
 		if err != nil {
 			return err
 		}
@@ -104,7 +114,7 @@ func (w *stackWriter) write(ctx context.Context, spec *api.ServiceSpec) error {
 	if w.RollsBack() {
 		r.Rollback = revision.Restore
 	}
-	updated, err := rehearse(ctx, snapshot, api.ControlServer.UpdateService, r)
+	updated, err := rehearseUpdate(ctx, snapshot, r)
 	if err != nil {
 		return err
 	}

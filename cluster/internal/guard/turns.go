@@ -46,8 +46,7 @@ func (t *turns) alone(ctx context.Context) (release func(), err error) {
 // leader each write waits for the store, and in single file these waits would add up.
 // If ok is false, only a check in a turn of its own can decide.
 func (t *turns) share(ctx context.Context, s *store.MemoryStore, spec *api.ServiceSpec) (release func(), ok bool) {
-	choosesPort := func(p *api.PortConfig) bool { return p.PublishedPort != 0 }
-	if spec == nil || spec.Endpoint != nil && slices.ContainsFunc(spec.Endpoint.Ports, choosesPort) || t.held.Acquire(ctx, 1) != nil {
+	if spec == nil || choosesPorts(spec) || t.held.Acquire(ctx, 1) != nil {
 		return nil, false
 	}
 	defer func() {

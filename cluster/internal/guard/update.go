@@ -4,14 +4,17 @@ package guard
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
+	"satld/internal/model/portaddr"
 	"satld/internal/model/revision"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator"
@@ -31,7 +34,7 @@ func (c *control) UpdateService(ctx context.Context, r *api.UpdateServiceRequest
 func (l limited) updateService(ctx context.Context, r *api.UpdateServiceRequest) (*api.UpdateServiceResponse, error) {
 	var snapshot *api.StoreSnapshot
 	l.store.View(func(tx store.ReadTx) { snapshot = referable(tx, storepeek.Service(tx, r.ServiceID), r.Spec) })
-	resp, err := rehearse(ctx, snapshot, api.ControlServer.UpdateService, r)
+	resp, err := rehearseUpdate(ctx, snapshot, r)
 	if err != nil {
 		return nil, err
 	}
@@ -47,6 +50,47 @@ func (l limited) updateService(ctx context.Context, r *api.UpdateServiceRequest)
 		return nil, err
 	}
 	return resp, nil
+}
+
+// createService is SwarmKit's CreateService. SwarmKit would refuse ports that differ only in their addresses, so it
+// creates a service with such ports in a copy of what it reads.
+func (l limited) createService(ctx context.Context, r *api.CreateServiceRequest) (resp *api.CreateServiceResponse, err error) {
+	if !choosesPorts(r.Spec) || r.Spec.Annotations.Labels[portaddr.Label] == "" {
+		return l.ControlServer.CreateService(ctx, r)
+	}
+	err = l.store.Update(func(tx store.Tx) error {
+		if resp, err = rehearseCreate(ctx, referable(tx, nil, r.Spec), r.Spec); err != nil {
+			return err
+		}
+		return store.CreateService(tx, resp.Service)
+	})
+	if errors.Is(err, store.ErrNameConflict) {
+		return nil, status.Errorf(codes.AlreadyExists, "%s: service %s already exists", err, r.Spec.Annotations.Name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return resp, nil
+}
+
+// rehearseCreate returns the service that SwarmKit would create. The caller checks the numbers of its ports.
+func rehearseCreate(ctx context.Context, snapshot *api.StoreSnapshot, spec *api.ServiceSpec) (*api.CreateServiceResponse, error) {
+	resp, err := rehearse(ctx, snapshot, api.ControlServer.CreateService, &api.CreateServiceRequest{Spec: withoutNumbers(spec)})
+	if err == nil {
+		resp.Service.Spec.Endpoint = spec.Endpoint.Copy()
+	}
+	return resp, err
+}
+
+// rehearseUpdate is like rehearseCreate, for an update.
+func rehearseUpdate(ctx context.Context, snapshot *api.StoreSnapshot, r *api.UpdateServiceRequest) (*api.UpdateServiceResponse, error) {
+	hidden := *r
+	hidden.Spec = withoutNumbers(r.Spec)
+	resp, err := rehearse(ctx, snapshot, api.ControlServer.UpdateService, &hidden)
+	if err == nil && r.Rollback != api.UpdateServiceRequest_PREVIOUS { // that takes the stored spec
+		resp.Service.Spec.Endpoint = r.Spec.Endpoint.Copy()
+	}
+	return resp, err
 }
 
 // rehearse calls a method of SwarmKit's control API on a temporary store.
@@ -65,21 +109,8 @@ func referable(tx store.ReadTx, old *api.Service, spec *api.ServiceSpec) *api.St
 	if spec == nil {
 		return &s
 	}
-	if old == nil {
-		old = &api.Service{}
-	} else {
+	if old != nil {
 		s.Services = []*api.Service{old.Copy()}
-	}
-	publishes := spec.Endpoint != nil && len(spec.Endpoint.Ports) > 0
-	if publishes && !reflect.DeepEqual(spec.Endpoint, old.Spec.Endpoint) {
-		for other := range storepeek.EachService(tx) {
-			if other.ID != old.ID && (other.Endpoint != nil || other.Spec.Endpoint != nil) {
-				s.Services = append(s.Services, &api.Service{
-					ID: other.ID, Endpoint: other.Endpoint.Copy(),
-					Spec: api.ServiceSpec{Annotations: api.Annotations{Name: other.Spec.Annotations.Name}, Endpoint: other.Spec.Endpoint.Copy()},
-				})
-			}
-		}
 	}
 	uses := referencesOf(&spec.Task)
 	for n := range storepeek.EachNetwork(tx) {

@@ -102,6 +102,12 @@ func (m Machine) ips() (ips []netip.Addr, _ error) {
 	return ips, err
 }
 
+// Usable returns the addresses at which other hosts may reach the machine, and those of also that it has.
+func (m Machine) Usable(also map[netip.Addr]bool) ([]netip.Addr, error) {
+	addrs, err := m.ips()
+	return slices.DeleteFunc(addrs, func(a netip.Addr) bool { return !m.usable(a) && (!also[a] || a.IsLoopback()) }), err
+}
+
 // Choose returns the address from which the machine reaches its peers, or else its first one. It prefers IPv4,
 // which FreeBSD's tunnels need. While there is no route or no address, it returns last, because DHCP usually
 // brings that back. If last is invalid too, the loopback address is enough for a cluster of one node.

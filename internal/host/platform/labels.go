@@ -12,6 +12,6 @@ const (
 	// FilterLabel is the engine label in which a node reports why its packet filter ignores satld's rules.
 	FilterLabel = "satl.filter.problem"
 	// TakenPortsLabel is the engine label in which a node reports the published ports that other processes
-	// of its host have: "53/udp 8080/tcp".
+	// of its host have: "53/udp 8080/tcp 192.0.2.1:80/tcp".
 	TakenPortsLabel = "satl.ports.taken"
 )

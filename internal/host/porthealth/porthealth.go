@@ -36,22 +36,32 @@ const (
 type Port struct {
 	Number uint16
 	Proto  string
+	Addr   netip.Addr // to which the port is restricted; invalid for any
 }
 
-// ParsePort parses 8080, 8080/tcp, 53/udp or 9/sctp.
+// ParsePort parses 8080, 8080/tcp, 53/udp or 9/sctp. An address may precede the number: 192.0.2.1:80 or [2001:db8::1]:53/udp.
 func ParsePort(text string) (Port, error) {
 	number, proto, named := strings.Cut(text, "/")
 	if !named {
 		proto = "tcp"
 	}
-	n, err := strconv.ParseUint(number, 10, 16)
-	if err != nil || n == 0 || !slices.Contains([]string{"tcp", "udp", "sctp"}, proto) {
-		return Port{}, fault.Invalid("invalid port %q: must be a number from 1 to 65535, optionally with /tcp, /udp or /sctp", text)
+	var addr netip.Addr
+	if at, err := netip.ParseAddrPort(number); err == nil {
+		addr, number = at.Addr().Unmap(), strconv.Itoa(int(at.Port()))
 	}
-	return Port{uint16(n), proto}, nil
+	n, err := strconv.ParseUint(number, 10, 16)
+	if err != nil || n == 0 || addr.Zone() != "" || !slices.Contains([]string{"tcp", "udp", "sctp"}, proto) {
+		return Port{}, fault.Invalid("invalid port %q: must be a number from 1 to 65535, optionally with /tcp, /udp or /sctp, and after an address as in 192.0.2.1:80", text)
+	}
+	return Port{uint16(n), proto, addr}, nil
 }
 
-func (p Port) String() string { return strconv.Itoa(int(p.Number)) + "/" + p.Proto }
+func (p Port) String() string {
+	if p.Addr.IsValid() {
+		return netip.AddrPortFrom(p.Addr, p.Number).String() + "/" + p.Proto
+	}
+	return strconv.Itoa(int(p.Number)) + "/" + p.Proto
+}
 
 // Verdict says whether a port is served. Rule is the reason, without addresses or names, because untrusted clients can read it.
 type Verdict struct {

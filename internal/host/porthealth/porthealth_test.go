@@ -85,7 +85,7 @@ func TestAnswers(t *testing.T) {
 func TestProofEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &node{endpoints: []netip.AddrPort{accepts, silent}}
-		c, port, begun := n.checker(), Port{8080, "tcp"}, time.Now()
+		c, port, begun := n.checker(), Port{Number: 8080, Proto: "tcp"}, time.Now()
 		for !c.Check(port).Healthy && time.Since(begun) < time.Hour {
 			time.Sleep(time.Second)
 		}

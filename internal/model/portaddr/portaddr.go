@@ -5,6 +5,8 @@
 // Docker's API has no field for that, so clients send Label. Admission copies the addresses into the
 // name of each port. They then travel with the port, so no task has one without its addresses, and
 // a change replaces the tasks like any other change of a port.
+//
+// Ports may have the same number if their addresses differ. Overlap decides that for all checks.
 package portaddr
 
 import (
@@ -24,6 +26,7 @@ const (
 	// unknown labels with its prefix.
 	Label = "satl.traffic.port-addresses"
 	// EngineLabel marks the nodes whose release knows Label. Others would publish on all addresses.
+	// Its value has the addresses of the node: see Report.
 	EngineLabel = "satl.port-addresses"
 	// marker precedes the addresses in the name of a port.
 	marker = "@addresses="

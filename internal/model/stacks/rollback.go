@@ -14,6 +14,7 @@ import (
 
 	"satld/internal/model/depends"
 	"satld/internal/model/deploys"
+	"satld/internal/model/portaddr"
 	"satld/internal/model/revision"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
@@ -250,8 +251,7 @@ func sharePort(a, b *api.ServiceSpec) bool {
 		return false
 	}
 	for _, x := range a.Endpoint.Ports {
-		same := func(y *api.PortConfig) bool { return x.PublishedPort == y.PublishedPort && x.Protocol == y.Protocol }
-		if x.PublishedPort != 0 && slices.ContainsFunc(b.Endpoint.Ports, same) {
+		if slices.ContainsFunc(b.Endpoint.Ports, func(y *api.PortConfig) bool { return portaddr.Overlap(x, y) }) {
 			return true
 		}
 	}

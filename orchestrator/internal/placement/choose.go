@@ -15,6 +15,7 @@ import (
 
 	"satld/internal/host/platform"
 	"satld/internal/model/diskspace"
+	"satld/internal/model/portaddr"
 	"satld/internal/model/reason"
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
@@ -92,9 +93,16 @@ func newChooser(tx store.ReadTx, u *usage) *chooser {
 	add(taskstate.NoPlugin, new(scheduler.PluginFilter))
 	add(taskstate.ConstraintsUnmet, new(scheduler.ConstraintFilter))
 	add(taskstate.WrongPlatform, new(scheduler.PlatformFilter))
-	add(taskstate.PortInUse, &portFilter{used: func(p hostPort) bool { return u.ports[p] > c.shared.ports[p] }})
+	add(taskstate.PortInUse, &portFilter{used: c.portUsed})
 	add(taskstate.NodeLimitReached, new(scheduler.MaxReplicasFilter))
 	return c
+}
+
+// portUsed reports whether another task on a node has a port on one of its addresses.
+func (c *chooser) portUsed(node string, p *api.PortConfig) bool {
+	return slices.ContainsFunc(c.usage.ports[hostPort{node, portaddr.NumberOf(p)}], func(held portaddr.Claim[string]) bool {
+		return !c.shared.ports[held.Holder] && portaddr.Overlap(held.PortConfig, p)
+	})
 }
 
 // choose returns the best node for a task, or why it fits on none. The caller must add the task to the usage.
@@ -147,7 +155,7 @@ func (c *chooser) strand(t *api.Task) {
 
 func (c *chooser) list(t *api.Task, inPlace bool) {
 	c.service, c.shared, c.why = t.ServiceID, c.sharedFor(t, inPlace), refusal{}
-	if c.spec, c.candidates = (trial{}), nil; t.SpecVersion != nil && !inPlace {
+	if c.spec, c.candidates = (trial{}), nil; t.SpecVersion != nil && !inPlace && !hasAffinity(t) {
 		c.spec = trialOf(t, t.NodeID)
 	}
 	var nodes []*api.Node
@@ -155,6 +163,7 @@ func (c *chooser) list(t *api.Task, inPlace bool) {
 		if nodes = storepeek.Nodes(c.tx); c.cuts == nil {
 			c.cuts = CutsOf(nodes)
 		}
+		nodes = c.narrow(t, nodes)
 	} else if n := storepeek.Node(c.tx, t.NodeID); n != nil {
 		nodes = append(nodes, n)
 	}

@@ -43,7 +43,7 @@ func (f *readyFilter) Check(n *scheduler.NodeInfo) bool {
 // portFilter replaces the check of SwarmKit's filter, which reads a private field of NodeInfo.
 type portFilter struct {
 	scheduler.HostPortFilter
-	used func(hostPort) bool
+	used func(node string, p *api.PortConfig) bool
 	task *api.Task
 }
 
@@ -53,5 +53,5 @@ func (f *portFilter) SetTask(t *api.Task) bool {
 }
 
 func (f *portFilter) Check(n *scheduler.NodeInfo) bool {
-	return !slices.ContainsFunc(hostPorts(f.task, n.ID), f.used)
+	return !slices.ContainsFunc(hostPorts(f.task), func(p *api.PortConfig) bool { return f.used(n.ID, p) })
 }

@@ -13,7 +13,7 @@ import (
 type shared struct {
 	cpus, memory map[string]int64 // by node ID
 	replicas     map[string]int   // of the service whose task is being placed, likewise
-	ports        map[hostPort]int
+	ports        map[string]bool  // the IDs of the tasks whose ports are free
 }
 
 // sharedFor returns what is free for a task although the usage counts it. With inPlace, that includes the room of its slot.
@@ -21,7 +21,7 @@ func (c *chooser) sharedFor(t *api.Task, inPlace bool) shared {
 	if !inPlace && len(c.usage.inPlace) == 0 {
 		return shared{}
 	}
-	s := shared{map[string]int64{}, map[string]int64{}, map[string]int{}, map[hostPort]int{}}
+	s := shared{map[string]int64{}, map[string]int64{}, map[string]int{}, map[string]bool{}}
 	counted := map[string]bool{}
 	release := func(o *api.Task, cpus, memory int64) {
 		counted[o.ID] = true
@@ -35,9 +35,7 @@ func (c *chooser) sharedFor(t *api.Task, inPlace bool) shared {
 		for _, o := range c.slotMates(t) {
 			cpus, memory := Reservation(&o.Spec)
 			release(o, cpus, memory)
-			for _, p := range hostPorts(o, o.NodeID) {
-				s.ports[p]++
-			}
+			s.ports[o.ID] = true
 		}
 	}
 	for _, next := range c.usage.inPlace {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/portaddr"
 	"satld/internal/model/taskstate"
 )
 
@@ -16,10 +17,10 @@ const failureMemory = 5 * time.Minute
 
 // usage is what the tasks take of their nodes.
 type usage struct {
-	waiting, placed map[string]*api.Task // by ID
-	inPlace         map[string]*api.Task // those of placed that wait in the room of another
-	loads           map[string]load      // by node ID
-	ports           map[hostPort]int
+	waiting, placed map[string]*api.Task                  // by ID
+	inPlace         map[string]*api.Task                  // those of placed that wait in the room of another
+	loads           map[string]load                       // by node ID
+	ports           map[hostPort][]portaddr.Claim[string] // with the IDs of their tasks
 	failures        map[trial][]time.Time
 }
 
@@ -31,9 +32,8 @@ type load struct {
 }
 
 type hostPort struct {
-	node     string
-	protocol api.PortConfig_Protocol
-	port     uint32
+	node string
+	portaddr.Number
 }
 
 // trial is a version of a service on a node.
@@ -50,7 +50,7 @@ func trialOf(t *api.Task, node string) trial {
 }
 
 func newUsage() *usage {
-	return &usage{map[string]*api.Task{}, map[string]*api.Task{}, map[string]*api.Task{}, map[string]load{}, map[hostPort]int{}, map[trial][]time.Time{}}
+	return &usage{map[string]*api.Task{}, map[string]*api.Task{}, map[string]*api.Task{}, map[string]load{}, map[hostPort][]portaddr.Claim[string]{}, map[trial][]time.Time{}}
 }
 
 func active(t *api.Task) bool { return t.DesiredState <= api.TaskStateCompleted }
@@ -108,8 +108,15 @@ func (u *usage) count(t *api.Task, n int) {
 	if u.loads[t.NodeID] = l; l.tasks == 0 && l.cpus == 0 && l.memory == 0 {
 		delete(u.loads, t.NodeID)
 	}
-	for _, p := range hostPorts(t, t.NodeID) {
-		add(u.ports, p, n)
+	for _, p := range hostPorts(t) {
+		k := hostPort{t.NodeID, portaddr.NumberOf(p)}
+		if n > 0 {
+			u.ports[k] = append(u.ports[k], portaddr.Claim[string]{PortConfig: p, Holder: t.ID})
+			continue
+		}
+		if u.ports[k] = slices.DeleteFunc(u.ports[k], func(c portaddr.Claim[string]) bool { return c.Holder == t.ID }); len(u.ports[k]) == 0 {
+			delete(u.ports, k)
+		}
 	}
 }
 
@@ -119,13 +126,13 @@ func add[K comparable](counts map[K]int, k K, n int) {
 	}
 }
 
-func hostPorts(t *api.Task, node string) (all []hostPort) {
+func hostPorts(t *api.Task) (all []*api.PortConfig) {
 	if t.Endpoint == nil {
 		return nil
 	}
 	for _, p := range t.Endpoint.Ports {
 		if p.PublishMode == api.PublishModeHost && p.PublishedPort != 0 {
-			all = append(all, hostPort{node, p.Protocol, p.PublishedPort})
+			all = append(all, p)
 		}
 	}
 	return all

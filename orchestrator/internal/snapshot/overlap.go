@@ -9,6 +9,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
+	"satld/internal/model/portaddr"
 	"satld/internal/model/replica"
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
@@ -140,7 +141,7 @@ func Obstructs(t, waiting *Task) bool {
 func sharesHostPort(a, b *api.Task) bool {
 	return a.Endpoint != nil && b.Endpoint != nil && slices.ContainsFunc(a.Endpoint.Ports, func(p *api.PortConfig) bool {
 		return p.PublishMode == api.PublishModeHost && slices.ContainsFunc(b.Endpoint.Ports, func(q *api.PortConfig) bool {
-			return q.PublishMode == p.PublishMode && q.Protocol == p.Protocol && q.PublishedPort == p.PublishedPort
+			return q.PublishMode == p.PublishMode && portaddr.Overlap(p, q)
 		})
 	})
 }

@@ -43,7 +43,7 @@ func TestPortsOnOneAddress(t *testing.T) {
 	}
 
 	// A port that was open is closed, and the others keep their addresses.
-	d.ExpectSatl(0, "does not have the address 10.77.0.2", "service update -d --publish-add 127.0.0.1:8000:80 --publish-rm 53/udp shop_web")
+	d.ExpectSatl(0, "", "service update -d --publish-add 127.0.0.1:8000:80 --publish-rm 53/udp shop_web")
 	s.AwaitOnly("tcp", "8000", "127.0.0.1")
 	s.AwaitOnly("tcp", "8003", s.Addr(1))
 

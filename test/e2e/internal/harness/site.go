@@ -140,6 +140,12 @@ func (s *Site) AddAddr6(ns, addr string) {
 	local.addAddr6(s, ns, addr)
 }
 
+// AddAlias gives a node one more IPv4 address.
+func (s *Site) AddAlias(i int, addr string) {
+	s.T.Helper()
+	local.addAlias(s, s.NodeNS(i), addr)
+}
+
 // ContainerNS returns a name for DialIn of the network stack of a container's process.
 func (s *Site) ContainerNS(pid int) string {
 	s.T.Helper()

@@ -53,6 +53,7 @@ type wiring interface {
 	// plug creates a namespace whose interface eth0 is on the hub, and has an IPv4 address.
 	plug(s *Site, ns, addr string)
 	addAddr6(s *Site, ns, addr string)
+	addAlias(s *Site, ns, addr string)
 	setLink(s *Site, ns string, up bool)
 	// attach names the network stack of a process for dial.
 	attach(s *Site, ns string, pid int)

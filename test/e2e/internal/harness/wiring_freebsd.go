@@ -80,6 +80,10 @@ func (freeBSD) addAddr6(s *Site, ns, addr string) {
 	inJail(s.T, ns, "ifconfig eth0 inet6 $1/64 -ifdisabled", addr)
 }
 
+func (freeBSD) addAlias(s *Site, ns, addr string) {
+	inJail(s.T, ns, "ifconfig eth0 inet $1/32 alias", addr)
+}
+
 func (freeBSD) setLink(s *Site, ns string, up bool) {
 	state := "down"
 	if up {

@@ -37,6 +37,8 @@ func (linux) addAddr6(s *Site, ns, addr string) {
 	s.In(ns, "addr", "add", addr+"/64", "dev", "eth0", "nodad")
 }
 
+func (linux) addAlias(s *Site, ns, addr string) { s.In(ns, "addr", "add", addr+"/32", "dev", "eth0") }
+
 func (linux) setLink(s *Site, ns string, up bool) {
 	state := "down"
 	if up {

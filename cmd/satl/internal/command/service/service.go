@@ -24,6 +24,9 @@ func AddCommands(root *cobra.Command, docker *command.DockerCli) {
 		return pflag.NormalizedName(name)
 	})
 
+	showPortAddresses(cmdtree.Find(root, "service ls"), docker)
+	showPortAddresses(cmdtree.Find(root, "stack services"), docker)
+
 	// The order matters: each of these wraps RunE, so the last one runs first.
 	converge.AddWaitTimeout(root, docker)
 	addRollbackTarget(root, docker)
