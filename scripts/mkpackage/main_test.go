@@ -155,7 +155,7 @@ func TestMessage(t *testing.T) {
 	checkMessage(t, p, m.Messages[0].Message)
 	for name, text := range map[string]string{"pkg-message": m.Messages[0].Message, "pf.conf": read(t, filepath.Join(p.stage(), prefix, "share/examples/satld/pf.conf"))} {
 		last := -1
-		for _, line := range []string{`nat-anchor "satl/*"`, `rdr-anchor "satl/*"`, `anchor "satl/*"`} {
+		for _, line := range []string{`nat-anchor "satl/*"`, `rdr-anchor "satl/*"`, "no nat tagged satl", "no rdr tagged satl", `anchor "satl/*"`} {
 			i := strings.Index(text, "\n"+line)
 			if i < 0 {
 				i = strings.Index(text, "    "+line)
