@@ -104,6 +104,8 @@ type Filter interface {
 	FilterStatus(ctx context.Context) (FilterStatus, error)
 	// RulesVersion returns a text that changes with the rules of an anchor, or for "" with the main ruleset.
 	RulesVersion(ctx context.Context, anchor string) (string, error)
+	// Anchors returns the full names of the anchors directly below one, which need not exist.
+	Anchors(ctx context.Context, parent string) ([]string, error)
 	// Skips reports whether `set skip` applies to an interface or group.
 	Skips(ctx context.Context, name string) (bool, error)
 	// BlocksHost tries whether pf blocks TCP from the host into the IPv4 subnet of a bridge. The error is

@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"math"
 	"net/netip"
+	"path"
 	"slices"
 	"unsafe"
 
@@ -96,6 +97,28 @@ func (kernel) RulesVersion(_ context.Context, anchor string) (version string, er
 		}
 	}
 	return version, nil
+}
+
+func (kernel) Anchors(_ context.Context, parent string) (names []string, _ error) {
+	var r struct { // pfioc_ruleset
+		number uint32
+		parent [unix.PathMax]byte
+		name   [64]byte
+	}
+	copy(r.parent[:], parent)
+	if err := callFilter("DIOCGETRULESETS", 58, &r); errors.Is(err, unix.ENOENT) || errors.Is(err, unix.EINVAL) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	for i := range r.number {
+		r.number = i
+		if err := callFilter("DIOCGETRULESET", 59, &r); err != nil {
+			return nil, err
+		}
+		names = append(names, path.Join(parent, unix.ByteSliceToString(r.name[:])))
+	}
+	return names, nil
 }
 
 // filterInterface is struct pfi_kif.

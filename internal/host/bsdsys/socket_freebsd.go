@@ -42,6 +42,24 @@ func decodeEnd(b []byte) netip.AddrPort {
 
 // Listeners returns the addresses of a process's TCP sockets that are bound, but not connected.
 func Listeners(pid int) (all []netip.AddrPort, _ error) {
+	sockets, err := unconnected(pid)
+	for _, s := range sockets {
+		if s.proto == "tcp" {
+			all = append(all, s.at)
+		}
+	}
+	return all, err
+}
+
+type boundSocket struct {
+	proto string
+	at    netip.AddrPort
+}
+
+var protoNames = map[uint32]string{unix.IPPROTO_TCP: "tcp", unix.IPPROTO_UDP: "udp"}
+
+// unconnected returns a process's TCP and UDP sockets that are bound, but not connected.
+func unconnected(pid int) (all []boundSocket, _ error) {
 	// Offsets in struct kinfo_file (sys/user.h), which begins with its size.
 	const (
 		kind, protocol, local, peer = 4, 44, 48, 48 + storageSize
@@ -56,9 +74,9 @@ func Listeners(pid int) (all []netip.AddrPort, _ error) {
 		if size < peer+storageSize || size > len(raw) {
 			return nil, errors.New("sysctl kern.proc.filedesc: unexpected size of struct kinfo_file")
 		}
-		if binary.NativeEndian.Uint32(raw[kind:]) == socket && binary.NativeEndian.Uint32(raw[protocol:]) == unix.IPPROTO_TCP {
+		if proto := protoNames[binary.NativeEndian.Uint32(raw[protocol:])]; binary.NativeEndian.Uint32(raw[kind:]) == socket && proto != "" {
 			if at := decodeEnd(raw[local:]); at.Port() != 0 && decodeEnd(raw[peer:]).Port() == 0 {
-				all = append(all, at)
+				all = append(all, boundSocket{proto, at})
 			}
 		}
 		raw = raw[size:]

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/netip"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -46,6 +47,20 @@ func (t Tools) RulesVersion(ctx context.Context, anchor string) (version string,
 		version += out
 	}
 	return version, nil
+}
+
+// Anchors implements Filter.
+func (t Tools) Anchors(ctx context.Context, parent string) ([]string, error) {
+	args := []string{"-s", "Anchors"}
+	if parent != "" {
+		args = append([]string{"-a", parent}, args...)
+	}
+	out, err := t.pfctl(ctx, args...)
+	if errors.Is(err, errEmptyAnchor) {
+		return nil, nil
+	}
+	// FreeBSD 15 lists those further below too.
+	return slices.DeleteFunc(strings.Fields(out), func(name string) bool { return path.Dir(name) != path.Clean(parent) }), err
 }
 
 // Skips implements Filter.
