@@ -21,7 +21,7 @@ const (
 	Redirect        NoteKind = "redirect"         // its probe passes on one
 	OOMKill         NoteKind = "oom-kill"         // a task runs on after the kernel has killed one of its processes for memory
 	PortUnused      NoteKind = "port-unused"      // nothing listens where one of several published ports leads
-	PortShared      NoteKind = "port-shared"      // a process of a host has a published port too
+	PortShared      NoteKind = "port-shared"      // a process of a host, or another jail, has a published port too
 	AddressMissing  NoteKind = "address-missing"  // no node has an address on which it publishes a port
 	ClientsPinned   NoteKind = "clients-pinned"   // they keep their connections, so tasks that were added get no requests
 	Crashes         NoteKind = "crashes"          // it crashes again and again, although it may serve now

@@ -154,7 +154,7 @@ const (
 	Withdrawn     ProblemKind = "withdrawn" // by an operator
 	RolloutPaused ProblemKind = "rollout-paused"
 	PortClosed    ProblemKind = "published-port" // the task does not listen where a published port leads
-	PortTaken     ProblemKind = "port-taken"     // a process of a host gets the clients of a published port
+	PortTaken     ProblemKind = "port-taken"     // a process of a host, or another jail, gets the clients of a published port
 	FirewallDrops ProblemKind = "firewall"       // another firewall of a node drops the connections to its tasks
 	OpenFiles     ProblemKind = "open-files"     // a process of the task has used up its limit
 	AppUnhealthy  ProblemKind = "application"    // the status file that the task keeps for its application is not healthy

@@ -64,6 +64,7 @@ func (k *Checker) Container(ctx context.Context, in container.CreateRequest, pla
 			platforms.Format(img.Platform()), platforms.Format(image.Platforms()[0])))
 	}
 	warnings = append(warnings, missingParamWarnings(config.Image, img.Config.Config.Labels, config.Labels, host.Annotations)...)
+	warnings = append(warnings, k.containerClaimWarnings(host)...)
 	if host.PublishAllPorts {
 		exposeImagePorts(config, img)
 	}

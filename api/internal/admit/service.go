@@ -65,6 +65,7 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 		admitted.Warnings = append(admitted.Warnings, fmt.Sprintf("service %s: published ports are discarded when using host network mode", spec.Name))
 	} else {
 		admitted.Warnings = append(admitted.Warnings, k.portWarnings(grpcSpec, current)...)
+		admitted.Warnings = append(admitted.Warnings, escape.Lines(k.serviceClaimWarnings(grpcSpec))...)
 	}
 	admitted.Warnings = append(admitted.Warnings, k.addressWarnings(grpcSpec)...)
 	admitted.Warnings = append(admitted.Warnings, singleReplicaWarnings(spec, admitted.Probe.Settings.Profile)...)

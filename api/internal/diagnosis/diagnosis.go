@@ -236,6 +236,7 @@ func (in Input) troubles(slots, canaries []slot, d satl.Diagnosis, lacking bool)
 	case d.Desired == 0 && len(slots) > 0 && slots[0].completed:
 		add(in.endedServer(slots[0].task))
 	}
+	add(in.lostPort())
 	add(in.blockedPort())
 	if len(all) == 0 { // a deploy waits for the others, and not for this one
 		add(in.droppedTraffic())

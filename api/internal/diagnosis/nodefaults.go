@@ -26,6 +26,8 @@ var faultTexts = []struct {
 }{
 	{nodefault.DNS, satl.FaultDNS, false, "a container on node %s resolves no names: %s. Restart that container."},
 	{nodefault.Network, satl.FaultNetwork, true, "node %s cannot repair its networks: %s"},
+	{nodefault.PFBreaks, satl.FaultFilter, false, "pf.conf of node %s has %s. `satld doctor` there has the remedy."},
+	{nodefault.PFWeakens, satl.FaultFilter, true, "pf.conf of node %s has %s. `satld doctor` there has the remedy."},
 	{nodefault.Certificate, satl.FaultRenewal, true, "node %s cannot renew its certificate, and drops out of the cluster when that expires: %s"},
 	{nodefault.Syslog, satl.FaultSyslog, true, "node %s cannot send the output of %s to syslog. Check the server, and the option syslog-address."},
 }

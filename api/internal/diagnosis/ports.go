@@ -136,17 +136,16 @@ func (in Input) takenPorts() (all []takenPort) {
 
 // hostsWithProcessOn returns the sorted names of the nodes that publish a port, and report it as taken at one of its addresses.
 func (in Input) hostsWithProcessOn(p *api.PortConfig, at redirect.Key) (hosts []string) {
-	for id, n := range in.Nodes {
+	for _, n := range in.Nodes {
 		taken := swarmspec.EngineLabel(n, platform.TakenPortsLabel)
-		if taken == "" || n.Status.State == api.NodeStatus_DOWN {
+		if taken == "" {
 			continue
 		}
 		name := at
 		if portaddr.CannotShare(n) { // it reports no addresses
 			name = at.OnAnyHost()
 		}
-		here := func(t *api.Task) bool { return t.NodeID == id && t.DesiredState <= api.TaskStateCompleted }
-		if slices.Contains(strings.Fields(taken), name.String()) && (p.PublishMode == api.PublishModeIngress || slices.ContainsFunc(in.Tasks, here)) {
+		if slices.Contains(strings.Fields(taken), name.String()) && in.publishesOn(n, p) {
 			hosts = append(hosts, fault.Line(objects.HostName(n)))
 		}
 	}
@@ -188,7 +187,7 @@ func (in Input) blockedPort() trouble {
 
 // portNotes returns the remarks about published ports.
 func (in Input) portNotes(slots []slot) (notes []satl.Note) {
-	notes = in.missingAddresses()
+	notes = append(in.missingAddresses(), in.claimNotes()...)
 	for _, port := range in.takenPorts() {
 		if !port.blocks {
 			notes = append(notes, satl.Note{Kind: satl.PortShared, Text: port.text + ", and answers there whenever no task serves", Advice: freeThePort})

@@ -13,12 +13,17 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/facts"
 	"satld/internal/model/portaddr"
+	"satld/internal/model/portclaims"
 	"satld/orchestrator"
 )
 
 func TestPublishedPorts(t *testing.T) {
 	taken := func(w *world) {
 		w.Nodes["n2"].Description.Engine = &api.EngineDescription{Labels: map[string]string{platform.TakenPortsLabel: "53/udp 8080/tcp"}}
+	}
+	claimed := func(w *world, addrs string) {
+		report := `{"Addrs":["192.0.2.1","192.0.2.20"],"Claims":[{"By":"jail www","Proto":"tcp","First":8080,"Last":8080,"Addrs":[` + addrs + `]}]}`
+		w.Nodes["n2"].Description.Engine = &api.EngineDescription{Labels: map[string]string{portclaims.Label: report}}
 	}
 	for _, c := range []struct {
 		want    string
@@ -49,6 +54,12 @@ func TestPublishedPorts(t *testing.T) {
 				n.Description.Engine = &api.EngineDescription{Labels: map[string]string{portaddr.EngineLabel: "192.0.2.1 192.0.2.20"}}
 			}
 			w.Service.Endpoint.Ports[0].Name = "@addresses=127.0.0.1,192.0.2.1,192.0.2.2"
+		}},
+		{"healthy: all tasks serve; port 8080/tcp is published on 192.0.2.1 of node n2: jail www keeps it on 192.0.2.20", func(w *world, _ *api.Task) {
+			claimed(w, `"192.0.2.20"`)
+		}},
+		{"degraded: port 8080/tcp is published on no address of node n2: jail www keeps it on 192.0.2.1, 192.0.2.20", func(w *world, _ *api.Task) {
+			claimed(w, `"192.0.2.1","192.0.2.20"`)
 		}},
 		{"down: has exited with code 0 and is not restarted, so nothing serves port 8080", func(_ *world, t *api.Task) {
 			t.Spec.Restart, t.Status.State = &api.RestartPolicy{Condition: api.RestartOnFailure}, api.TaskStateCompleted

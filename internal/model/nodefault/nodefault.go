@@ -19,6 +19,8 @@ const (
 	Network     Label = "satl.fault.network"     // a damaged network is not repaired
 	Certificate Label = "satl.fault.certificate" // the node's certificate is not renewed
 	Syslog      Label = "satl.fault.syslog"      // the names of containers whose output does not reach its server
+	PFBreaks    Label = "satl.fault.pf"          // lines of pf.conf that make services fail, and their effects
+	PFWeakens   Label = "satl.fault.pf-partial"  // other lines of pf.conf that defeat rules of satld, likewise
 	Limits      Label = "satl.fault.limits"      // "true": limits of memory, CPU and processes are not enforced
 )
 
