@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/containerd/errdefs"
+
 	"satld/internal/host/finding"
 )
 
@@ -26,6 +28,8 @@ type Report struct {
 	Bridges    []string       // the names of all present and future bridges; a * stands for any ending
 	Group      string         // see Manager.Group
 	Subnets    []netip.Prefix // the default network's, and one with IPv6 if any is routed
+	Networks   []Network      // the default network counts even before it exists
+	Uplinks    []string       // on FreeBSD, see Manager.Uplinks
 	TunnelPort int            // UDP, of networks that are not encrypted
 	Encrypted  bool           // there is an encrypted network
 	Tunnels    bool           // there are tunnels to other nodes
@@ -76,6 +80,12 @@ func (m *Manager) check(ctx context.Context, cfg Config, s *state, err error) Re
 	}
 	r.Findings = append(r.Findings, m.links.findings(ctx, l.networks, ours)...)
 	r.Subnets = []netip.Prefix{ownSubnet(l.Network)}
+	if r.Networks = l.networks; len(l.networks) == 0 {
+		r.Networks = []Network{{ID: DefaultID, Bridge: cfg.Name, Subnet: r.Subnets[0]}}
+	}
+	if r.Uplinks, err = m.Uplinks(ctx); err != nil && !errdefs.IsNotImplemented(err) {
+		r.Findings = append(r.Findings, addressTopic.Unchecked(err))
+	}
 	if i := slices.IndexFunc(l.networks, Network.routes6); i >= 0 {
 		r.Subnets = append(r.Subnets, l.networks[i].Subnet6)
 	}

@@ -8,17 +8,19 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"strings"
 
-	"satld/internal/host/firewall"
+	"satld/internal/model/nodefault"
+	"satld/internal/model/portclaims"
 	"satld/internal/util/loop"
 	"satld/traffic/redirect"
 )
 
 // Audit reports whether the anchors are as the last Apply left them. It also adapts them
-// to changes of the host's interfaces, and logs when the main ruleset stops and starts
-// evaluating them. ctx does not interrupt writes: killing pfctl(8) while it loads rules
+// to changes of the host's interfaces and of its other jails and redirects, and renews Problem
+// and the labels. ctx does not interrupt writes: killing pfctl(8) while it loads rules
 // would break later loads (see load).
 func (r *Redirector) Audit(ctx context.Context) (same bool, err error) {
 	r.mu.Lock()
@@ -26,14 +28,20 @@ func (r *Redirector) Audit(ctx context.Context) (same bool, err error) {
 	if r.cfg.CheckOnly || r.written == nil {
 		return true, nil
 	}
-	if err := r.auditMainRules(ctx); err != nil {
+	if err := r.readMain(ctx); err != nil {
 		return false, err
 	}
 	host, err := r.readHost(ctx)
 	if err != nil {
 		return false, err
 	}
+	if !slices.Equal(host.uplinks, r.host.uplinks) || host.local != r.host.local {
+		r.log.Info("host interfaces changed, updating pf rules", "uplinks", strings.Join(host.uplinks, " "), "filter_local", host.local)
+	}
 	r.host = host
+	if err := r.renewReport(ctx); err != nil {
+		return false, err
+	}
 	if same, err = r.holds(ctx); !same {
 		if ctx.Err() == nil { // else the audit was interrupted
 			r.written = nil // the next Apply writes everything
@@ -41,7 +49,6 @@ func (r *Redirector) Audit(ctx context.Context) (same bool, err error) {
 		return false, err
 	}
 	if !r.host.equal(r.written.host) {
-		r.log.Info("host interfaces changed, updating pf rules", "uplinks", strings.Join(r.host.uplinks, " "), "filter_local", r.host.local)
 		if err := r.write(context.WithoutCancel(ctx), r.written, contents{r.written.rules, r.host}); err != nil {
 			return false, err
 		}
@@ -49,63 +56,111 @@ func (r *Redirector) Audit(ctx context.Context) (same bool, err error) {
 	return true, nil
 }
 
-// Problem returns why pf ignored the anchors or blocked published ports at the last audit, with the remedy, or "". It never waits.
-func (r *Redirector) Problem() string {
-	if p := r.problem.Load(); p != nil {
-		return *p
-	}
-	return ""
+// report is what the last audit found.
+type report struct {
+	problem string
+	labels  map[string]string
+	ports   portclaims.Report
 }
 
-// ProblemChanged returns a channel for one receiver, which gets a value after Problem has changed.
+// Problem returns why pf ignored the anchors or blocked published ports at the last audit, with the remedy, or "". It never waits.
+func (r *Redirector) Problem() string { return r.reported.Load().problem }
+
+// AddLabels adds the engine labels about conflicts with pf.conf, and about the ports of other jails and redirects. It never waits.
+func (r *Redirector) AddLabels(labels map[string]string) { maps.Copy(labels, r.reported.Load().labels) }
+
+// ProblemChanged returns a channel for one receiver, which gets a value after Problem or the labels have changed.
 func (r *Redirector) ProblemChanged() <-chan struct{} { return r.news }
 
 // mainCheck is what an audit found in a version of the main ruleset.
 type mainCheck struct {
+	mainRuleset
 	done             bool
 	version, problem string
-	rules            firewall.PF
+	// harmless has the networks and uplinks for which the ruleset is known to have no conflicts.
+	harmless *contents
 }
 
-// auditMainRules renews Problem, and logs its changes.
-func (r *Redirector) auditMainRules(ctx context.Context) error {
+// readMain reads the main ruleset if it has changed.
+func (r *Redirector) readMain(ctx context.Context) error {
 	version, err := r.kernel.RulesVersion(ctx, "")
 	if err != nil {
 		return fmt.Errorf("list pf rules: %w", err)
 	}
-	if !r.main.done || r.main.version != version || r.main.problem == blockedProbes {
-		rules, problem, err := r.findProblem(ctx)
-		if err != nil {
-			return err
-		}
-		r.main = mainCheck{done: true, version: version, problem: problem, rules: firewall.ParsePF(rules)}
+	if r.main.done && r.main.version == version && r.main.problem != blockedProbes {
+		return nil
 	}
-	problem := r.main.problem
-	if problem == "" {
-		if problem, err = r.blockedPorts(ctx); err != nil { // the pools change while the ruleset stays
+	rules, problem, err := r.findProblem(ctx)
+	if err == nil {
+		r.main = mainCheck{mainRuleset: rules, done: true, version: version, problem: problem}
+	}
+	return err
+}
+
+// renewReport renews Problem and the labels, and logs their changes.
+func (r *Redirector) renewReport(ctx context.Context) (err error) {
+	now := report{problem: r.main.problem, ports: r.host.ports}
+	if now.problem == "" {
+		if now.problem, err = r.blockedPorts(ctx); err != nil { // the pools change while the ruleset stays
 			return err
 		}
 	}
 	if status, err := r.kernel.FilterStatus(ctx); err != nil {
 		return fmt.Errorf("read the status of pf: %w", err)
 	} else if !status.Enabled {
-		problem = "pf is disabled: run " + startPF
+		now.problem = "pf is disabled: run " + startPF
 	}
-	switch problem {
-	case r.Problem():
-		return nil
+	if now.labels, err = r.labels(ctx); err != nil {
+		return err
+	}
+	before := r.reported.Swap(&now)
+	switch now.problem {
+	case before.problem:
 	case "":
 		r.log.Info("published ports are redirected again")
 	default:
-		r.log.Error("published ports are not redirected", "err", problem)
+		r.log.Error("published ports are not redirected", "err", now.problem)
 	}
-	r.problem.Store(&problem)
-	loop.Nudge(r.news)
+	for _, l := range []nodefault.Label{nodefault.PFBreaks, nodefault.PFWeakens} {
+		if text := now.labels[string(l)]; text != "" && text != before.labels[string(l)] {
+			r.log.Warn("pf.conf defeats rules of satld", "err", text)
+		}
+	}
+	if now.problem != before.problem || !maps.Equal(now.labels, before.labels) {
+		loop.Nudge(r.news)
+	}
 	return nil
 }
 
-// findProblem returns the filter rules of the main ruleset, and what is wrong with it, or "".
-func (r *Redirector) findProblem(ctx context.Context) (rules, problem string, _ error) {
+// currentConflicts spares the usual host a search at each audit.
+func (r *Redirector) currentConflicts(ctx context.Context) ([]conflict, error) {
+	if h := r.main.harmless; h != nil && slices.Equal(h.rules.Subnets, r.subnets) && slices.Equal(h.host.uplinks, r.host.uplinks) {
+		return nil, nil
+	}
+	conflicts, err := r.conflicts(ctx, r.main.mainRuleset, r.subnets, r.host.uplinks)
+	if err == nil && len(conflicts) == 0 {
+		r.main.harmless = &contents{redirect.Rules{Subnets: r.subnets}, r.host}
+	}
+	return conflicts, err
+}
+
+func (r *Redirector) labels(ctx context.Context) (map[string]string, error) {
+	conflicts, err := r.currentConflicts(ctx)
+	if err != nil {
+		return nil, err
+	}
+	labels := make(map[string]string)
+	nodefault.PFBreaks.Set(labels, describeConflicts(conflicts, true))
+	nodefault.PFWeakens.Set(labels, describeConflicts(conflicts, false))
+	claims, err := forCluster(r.host.ports, r.written.rules).Encode()
+	if claims != "" {
+		labels[portclaims.Label] = claims
+	}
+	return labels, err
+}
+
+// findProblem returns the main ruleset, and what is wrong with it, or "".
+func (r *Redirector) findProblem(ctx context.Context) (rules mainRuleset, problem string, _ error) {
 	rules, err := r.mainRules(ctx)
 	if errors.As(err, new(missingLinesError)) {
 		return rules, err.Error(), nil
@@ -114,7 +169,7 @@ func (r *Redirector) findProblem(ctx context.Context) (rules, problem string, _ 
 	if err != nil || i < 0 {
 		return rules, "", err
 	}
-	if blocked, err := r.blocksProbes(ctx, rules, r.subnets[i].Prefix); !blocked {
+	if blocked, err := r.blocksProbes(ctx, rules.listing, r.subnets[i].Prefix); !blocked {
 		return rules, "", err
 	}
 	return rules, blockedProbes, nil

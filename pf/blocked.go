@@ -12,7 +12,6 @@ import (
 	"satld/internal/host/firewall"
 	"satld/internal/model/reason"
 	"satld/network"
-	"satld/traffic/redirect"
 )
 
 // namedPorts is how many blocked ports a problem names.
@@ -25,11 +24,7 @@ var usualRanges = []netip.Prefix{netip.MustParsePrefix("10.88.0.0/16"), network.
 // that, because our anchor passes them. It reads the rules: a trial packet could not tell a closed port
 // from one that is open to some hosts.
 func (r *Redirector) blockedPorts(ctx context.Context) (string, error) {
-	addrs, err := r.cfg.Addrs()
-	if err != nil {
-		return "", fmt.Errorf("list addresses of the host: %w", err)
-	}
-	paths := newClientPaths(*r.written, addrs)
+	paths := newClientPaths(contents{r.written.rules, r.host})
 	var ports []string
 	var first firewall.PFBlock
 	for _, p := range poolsOf(r.written.rules) {
@@ -37,6 +32,9 @@ func (r *Redirector) blockedPorts(ctx context.Context) (string, error) {
 			continue // ports are published over IPv6 unasked, and many hosts close all of it
 		}
 		block, found, err := r.blocker(ctx, paths.packets(p))
+		if err == nil && !found {
+			block, found, err = r.blockerOfAll(ctx, paths.redirected(p))
+		}
 		if err != nil {
 			return "", err
 		}
@@ -57,7 +55,7 @@ func (r *Redirector) blockedPorts(ctx context.Context) (string, error) {
 // blocker returns a rule that drops one of the packets.
 func (r *Redirector) blocker(ctx context.Context, packets []firewall.PFPacket) (_ firewall.PFBlock, found bool, _ error) {
 	for _, p := range packets {
-		block, found := r.main.rules.Blocker(p)
+		block, found := r.main.filter.Blocker(p)
 		if !found {
 			continue
 		}
@@ -70,6 +68,16 @@ func (r *Redirector) blocker(ctx context.Context, packets []firewall.PFPacket) (
 		}
 	}
 	return firewall.PFBlock{}, false, nil
+}
+
+// blockerOfAll returns a rule that drops the last packet, if none of them passes.
+func (r *Redirector) blockerOfAll(ctx context.Context, packets []firewall.PFPacket) (block firewall.PFBlock, found bool, err error) {
+	for _, p := range packets {
+		if block, found, err = r.blocker(ctx, []firewall.PFPacket{p}); !found {
+			break
+		}
+	}
+	return block, found, err
 }
 
 func describeBlock(ports []string, block firewall.PFBlock) string {
@@ -91,8 +99,8 @@ type clientPaths struct {
 	tasks  []netip.Prefix // see firewall.PFPacket
 }
 
-func newClientPaths(c contents, hostAddrs []netip.Addr) clientPaths {
-	paths := clientPaths{contents: c, public: slices.DeleteFunc(slices.Clone(hostAddrs), redirect.HostView{Subnets: c.rules.Subnets}.InSubnets)}
+func newClientPaths(c contents) clientPaths {
+	paths := clientPaths{contents: c, public: publicAddrs(c.host.ports.Addrs, c.rules.Subnets)}
 	for _, s := range c.rules.Subnets {
 		paths.tasks = append(paths.tasks, s.Prefix)
 	}
@@ -109,18 +117,28 @@ func (c clientPaths) packets(p pool) (all []firewall.PFPacket) {
 	if p.forwarded() {
 		return c.arriving(p)
 	}
-	// "rdr pass" skips the rules only on the way in.
 	for _, e := range p.Endpoints {
 		for _, s := range c.rules.Subnets {
 			if s.Internal || !s.Prefix.Contains(e.Addr()) || e.Port() != p.target {
 				continue
 			}
-			packet := firewall.PFPacket{Tag: tag, Interface: s.Bridge, Groups: []string{"all", "bridge", c.host.group}, Proto: p.Proto, Tasks: c.tasks, To: e}
+			packet := firewall.PFPacket{Out: true, Tag: tag, Interface: s.Bridge, Groups: []string{"all", "bridge", c.host.group}, Proto: p.Proto, Tasks: c.tasks, To: e}
 			if s.Remote && !slices.Contains(c.rules.Local, e.Addr()) {
 				packet.From = s.Gateway() // see natText
 			}
 			all = append(all, packet)
 		}
+	}
+	return all
+}
+
+// redirected returns a client's packet as it arrives on each uplink. The operator may close some of these on purpose.
+func (c clientPaths) redirected(p pool) (all []firewall.PFPacket) {
+	if p.forwarded() || len(p.Endpoints) == 0 || c.host.retags {
+		return nil
+	}
+	for _, uplink := range c.host.uplinks {
+		all = append(all, firewall.PFPacket{Tag: tag, Interface: uplink, Proto: p.Proto, Tasks: c.tasks, To: p.Endpoints[0]})
 	}
 	return all
 }

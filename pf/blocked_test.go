@@ -33,6 +33,8 @@ func TestBlockedPort(t *testing.T) {
 	for blocked, rulesets := range map[bool][]string{
 		true: {
 			closedHost,
+			"scrub in all fragment reassemble\nblock drop in quick all\n" + ourAnchor,
+			"block drop in quick on vtnet0 inet from any to 10.0.0.0/8\n" + ourAnchor,
 			closedHost + "pass out proto tcp from any port = ssh to any no state",
 			closedHost + "pass proto tcp from any to any port = 8080 flags S/SA keep state", // the rules see the target port
 			closedHost + "pass out proto udp all keep state",
@@ -57,7 +59,9 @@ func TestBlockedPort(t *testing.T) {
 			closedHost + `anchor "mine" all`,
 			closedHost + "match out all tag mine\npass out all flags S/SA keep state tagged mine",
 			"pass out quick all flags S/SA keep state\n" + closedHost,
-			"scrub in all fragment reassemble\nblock drop in quick all\n" + ourAnchor,
+			"scrub in all fragment reassemble\nblock drop in all\n" + ourAnchor,
+			"block drop in quick from <banned> to any\n" + ourAnchor,
+			ourAnchor + "block drop in quick all",
 			ourAnchor + "block drop quick from <bruteforce> to any",
 			ourAnchor + "block drop quick inet from ! 192.0.2.0/24 to any",
 			ourAnchor + "block drop out quick on egress inet from any to 10.0.0.0/8",

@@ -21,8 +21,8 @@ const Topic finding.Topic = "pf"
 
 const startPF = "sysrc pf_enable=YES && service pf start"
 
-// Check returns what keeps pf from redirecting published ports and from routing the subnets. It uses Group, CheckOnly and
-// Run of cfg, changes nothing, and needs root.
+// Check returns what keeps pf from redirecting published ports and from routing the subnets. It changes nothing, and
+// needs root.
 func Check(ctx context.Context, cfg Config, subnets []netip.Prefix) (out []finding.Finding) {
 	r := &Redirector{cfg: cfg, run: cfg.Run}
 	if r.run == nil {
@@ -35,7 +35,7 @@ func Check(ctx context.Context, cfg Config, subnets []netip.Prefix) (out []findi
 	}
 	edit, create := "${EDITOR:-vi} /etc/pf.conf && ", ""
 	if _, err := os.Stat("/etc/pf.conf"); errors.Is(err, fs.ErrNotExist) {
-		create = `printf '%s\n' '` + strings.Join(anchorLines, "' '") + "' pass > /etc/pf.conf && "
+		create = `printf '%s\n' '` + strings.Join(advisedLines, "' '") + "' pass > /etc/pf.conf && "
 		edit = create
 	}
 	status, err := r.kernel.FilterStatus(ctx)
@@ -53,10 +53,11 @@ func Check(ctx context.Context, cfg Config, subnets []netip.Prefix) (out []findi
 	}
 	if err == nil && len(subnets) > 0 {
 		var blocked bool
-		if blocked, err = r.blocksProbes(ctx, rules, subnets[0]); blocked {
+		if blocked, err = r.blocksProbes(ctx, rules.listing, subnets[0]); blocked {
 			out = append(out, Topic.Warning(blockedProbes, ""))
 		}
-		out = append(out, r.checkTasks(ctx, rules, subnets)...)
+		out = append(out, r.checkTasks(ctx, rules.listing, subnets)...)
+		out = append(out, r.checkConflicts(ctx, rules)...)
 	}
 	if err != nil {
 		out = append(out, Topic.Unchecked(err))
@@ -65,6 +66,24 @@ func Check(ctx context.Context, cfg Config, subnets []netip.Prefix) (out []findi
 		out = append(out, Topic.OK("enabled, and its rules have satld's anchors"))
 	}
 	return out
+}
+
+// checkConflicts names the lines of pf.conf that defeat our rules, and those that ours defeat.
+func (r *Redirector) checkConflicts(ctx context.Context, main mainRuleset) (out []finding.Finding) {
+	var uplinks []string
+	var uplinksErr error
+	if r.cfg.Uplinks != nil {
+		uplinks, uplinksErr = r.cfg.Uplinks(ctx)
+	}
+	conflicts, conflictsErr := r.conflicts(ctx, main, r.cfg.Networks, uplinks)
+	own, addrsErr := HostAddrs()
+	if err := errors.Join(uplinksErr, conflictsErr, addrsErr); err != nil {
+		return []finding.Finding{Topic.Unchecked(err)}
+	}
+	for _, c := range conflicts {
+		out = append(out, c.finding())
+	}
+	return append(out, checkBans(main.filter, own)...)
 }
 
 const blockedProbes = `pf blocks satld's probes, so healthy tasks fail: in /etc/pf.conf, move the line anchor "satl/*" before each "block quick" rule, and reload it`

@@ -9,10 +9,16 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+
+	"satld/internal/host/firewall"
 )
 
 // anchorLines are the lines that the operator's pf.conf must have, in this order.
 var anchorLines = []string{`nat-anchor "satl/*"`, `rdr-anchor "satl/*"`, `anchor "satl/*"`}
+
+// advisedLines are those of the sample pf.conf. The two that are not anchorLines keep later translation rules from
+// overriding ours on FreeBSD 15.
+var advisedLines = slices.Insert(slices.Clone(anchorLines), 2, "no nat tagged "+tag, "no rdr tagged "+tag)
 
 // missingAnchorLines returns the anchorLines that the main ruleset lacks, given the output
 // of `pfctl -s nat` and `pfctl -s rules`.
@@ -41,25 +47,31 @@ func (e missingLinesError) Error() string {
 	if len(e.missing) == len(anchorLines) {
 		missing = "which are all"
 	}
-	return fmt.Sprintf("pf ignores satld's anchors, %s missing: add these three lines to /etc/pf.conf unless it has them, translation before filter rules, and reload it (pfctl -f /etc/pf.conf): %s",
-		missing, strings.Join(anchorLines, "; "))
+	return fmt.Sprintf("pf ignores satld's anchors, %s missing: add these lines to /etc/pf.conf unless it has them, translation before filter rules, and reload it (pfctl -f /etc/pf.conf): %s",
+		missing, strings.Join(advisedLines, "; "))
 }
 
-// mainRules returns the filter rules of the main ruleset, and a missingLinesError if it does not
-// evaluate our anchors.
-func (r *Redirector) mainRules(ctx context.Context) (string, error) {
+// mainRuleset has the operator's rules.
+type mainRuleset struct {
+	listing             string // of the filter rules
+	filter, translation firewall.PF
+}
+
+// mainRules returns the main ruleset, and a missingLinesError if it does not evaluate our anchors.
+func (r *Redirector) mainRules(ctx context.Context) (main mainRuleset, _ error) {
 	nat, err := r.pfctl(ctx, call{args: []string{"-s", "nat"}})
 	if err != nil {
-		return "", explainUnloaded(fmt.Errorf("list pf rules: %w", err))
+		return main, explainUnloaded(fmt.Errorf("list pf rules: %w", err))
 	}
 	rules, err := r.pfctl(ctx, call{args: []string{"-s", "rules"}})
 	if err != nil {
-		return "", fmt.Errorf("list pf rules: %w", err)
+		return main, fmt.Errorf("list pf rules: %w", err)
 	}
+	main = mainRuleset{rules, firewall.ParsePF(rules), firewall.ParsePF(nat)}
 	if missing := missingAnchorLines(nat, rules); len(missing) > 0 {
-		return rules, missingLinesError{missing}
+		return main, missingLinesError{missing}
 	}
-	return rules, nil
+	return main, nil
 }
 
 // unloaded reports whether the cause of err is that pf is not loaded.
@@ -75,7 +87,7 @@ func explainUnloaded(err error) error {
 	return err
 }
 
-// readHost returns the current hostConfig.
+// readHost returns the current hostConfig. It uses the main ruleset that was read last.
 func (r *Redirector) readHost(ctx context.Context) (hostConfig, error) {
 	uplinks, err := r.cfg.Uplinks(ctx)
 	if err != nil {
@@ -86,7 +98,12 @@ func (r *Redirector) readHost(ctx context.Context) (hostConfig, error) {
 	if err != nil {
 		return hostConfig{}, err
 	}
-	return hostConfig{group: r.cfg.Group, uplinks: uplinks, local: local}, nil
+	addrs, err := r.cfg.Addrs()
+	if err != nil {
+		return hostConfig{}, fmt.Errorf("list addresses of the host: %w", err)
+	}
+	retags := len(r.main.filter.Retagging(tag)) > 0
+	return hostConfig{group: r.cfg.Group, uplinks: uplinks, local: local, retags: retags, ports: r.readClaims(ctx, addrs)}, nil
 }
 
 // FiltersLocal reports whether pf redirects connections of the host to its own

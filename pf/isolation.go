@@ -29,7 +29,7 @@ func internalBridges(subnets []redirect.Subnet) (bridges []string) {
 // neighbours of the host that have added a route, are dropped. Nothing may leave an
 // internal network.
 //
-// Redirected packets skip the inbound rules, so outbound rules keep them in an internal network.
+// Redirected packets pass before the inbound rules, so outbound rules keep them in an internal network.
 // Packets arrive on a bridge's ports if they are addressed to one, or if
 // net.link.bridge.pfil_member is set. The tables have addresses of both families.
 func isolate(tables, filter *strings.Builder, subnets []redirect.Subnet, host hostConfig) {

@@ -12,6 +12,9 @@
 // one step. Rules need no separate check: pfctl(8) checks a text before it loads it, and
 // loads it in one transaction.
 //
+// The operator comes first. Quick block rules before the anchors apply to published ports, and a port that another
+// jail or redirect has on an address stays its own.
+//
 // pf does not redirect connections of the host to itself; package forward serves those.
 package pf
 
@@ -54,6 +57,10 @@ type Config struct {
 	Uplinks func(ctx context.Context) ([]string, error)
 	// Addrs returns the host's own addresses; nil: HostAddrs.
 	Addrs func() ([]netip.Addr, error)
+	// StateDir has the roots of our jails. A port that any other jail listens on stays its own.
+	StateDir string
+	// Networks are those for which Check compares pf.conf with our rules. A Redirector gets them from Apply.
+	Networks []redirect.Subnet
 	// CheckOnly makes pfctl check the rules without loading them.
 	CheckOnly bool
 	Logger    *slog.Logger   // nil: slog.Default
@@ -73,13 +80,13 @@ func (c Config) kernel(run command.Runner) bsdsys.Filter {
 
 // Redirector implements traffic.Redirector with two anchors of pf.
 type Redirector struct {
-	cfg     Config
-	log     *slog.Logger
-	anchors anchors
-	run     command.Runner
-	kernel  bsdsys.Filter
-	problem atomic.Pointer[string]
-	news    chan struct{} // see ProblemChanged
+	cfg      Config
+	log      *slog.Logger
+	anchors  anchors
+	run      command.Runner
+	kernel   bsdsys.Filter
+	reported atomic.Pointer[report]
+	news     chan struct{} // see ProblemChanged
 
 	mu       sync.Mutex // held while the anchors are written or checked; guards the fields below
 	host     hostConfig // by the last readHost
@@ -88,6 +95,9 @@ type Redirector struct {
 	loaded   string              // the version of the anchors after they were last loaded
 	declared map[string][]string // the sorted names of the tables in each anchor's last load
 	main     mainCheck
+
+	neighbours *neighbours
+	claimsErr  string // logged last
 }
 
 // New returns a Redirector. It fails if the main ruleset does not evaluate our anchors,
@@ -109,7 +119,7 @@ func New(ctx context.Context, cfg Config) (*Redirector, error) {
 	}
 	var err error
 	for range startAttempts {
-		if _, err = r.mainRules(ctx); !errors.Is(err, context.DeadlineExceeded) {
+		if r.main.mainRuleset, err = r.mainRules(ctx); !errors.Is(err, context.DeadlineExceeded) {
 			break
 		}
 	}
@@ -119,9 +129,11 @@ func New(ctx context.Context, cfg Config) (*Redirector, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.neighbours = r.newNeighbours()
 	if r.host, err = r.readHost(ctx); err != nil {
 		return nil, err
 	}
+	r.reported.Store(&report{ports: r.host.ports})
 	return r, nil
 }
 

@@ -8,6 +8,8 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -197,7 +199,7 @@ func TestNewNeedsAnchorLines(t *testing.T) {
 	m.nat, m.rules = "nat-anchor \"satl/*\" all\n", "block all\n"
 	_, err := New(t.Context(), configOf(m))
 	if err == nil || !strings.Contains(err.Error(), `rdr-anchor "satl/*" and anchor "satl/*" missing`) ||
-		!strings.Contains(err.Error(), `nat-anchor "satl/*"; rdr-anchor "satl/*"; anchor "satl/*"`) {
+		!strings.Contains(err.Error(), `nat-anchor "satl/*"; rdr-anchor "satl/*"; no nat tagged satl; no rdr tagged satl; anchor "satl/*"`) {
 		t.Errorf("New without anchor lines: got error %v", err)
 	}
 	m.fail = func(string) error {
@@ -400,5 +402,20 @@ func TestCheckOnly(t *testing.T) {
 	r.host.group = "BAD"
 	if err := r.Apply(t.Context(), rulesOf()); err == nil || !strings.Contains(err.Error(), "syntax error") {
 		t.Errorf("Apply with a bad rule: got error %v", err)
+	}
+}
+
+// The package's message, its sample and our advice must name the same lines.
+func TestAdvisedLinesAgree(t *testing.T) {
+	for _, name := range []string{"packaging/freebsd/pf.conf.sample", "packaging/freebsd/pkg-message", "docs/guides/install.md"} {
+		text, err := os.ReadFile("../" + name)
+		must(t, err)
+		var lines []string
+		for _, m := range regexp.MustCompile(`(?m)^ *((?:\S*anchor|no) .*satl.*)$`).FindAllStringSubmatch(string(text), -1) {
+			lines = append(lines, m[1])
+		}
+		if !slices.Equal(lines, advisedLines) {
+			t.Errorf("%s has %q", name, lines)
+		}
 	}
 }

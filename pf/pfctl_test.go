@@ -148,7 +148,14 @@ func (m *memory) anchor(name string, args []string, stdin string) (out, said str
 	case joined == "-nf -":
 		return load(true)
 	case joined == "-P -s nat":
-		return only("nat", "rdr", "no"), ""
+		return only("nat", "rdr", "no", "rdr-anchor"), ""
+	case joined == "-s Anchors":
+		for child := range m.anchors {
+			if strings.HasPrefix(child, name+"/") {
+				out += "  " + child + "\n"
+			}
+		}
+		return out, ""
 	case joined == "-P -s rules":
 		return only("block", "pass"), ""
 	case joined == "-F all" && a == nil: // as on FreeBSD 15

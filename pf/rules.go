@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"satld/internal/model/portclaims"
 	"satld/traffic/redirect"
 )
 
@@ -54,6 +55,7 @@ type pool struct {
 	redirect.Pool
 	target uint16
 	addrs  []string
+	to     string // the destination that its rules match, see hostConfig.placed
 }
 
 func newPool(p redirect.Pool) pool {
@@ -82,7 +84,7 @@ func (p pool) forwarded() bool { return p.ProxyProtocol || p.Proxied() }
 
 // match returns the part of a rule that selects packets from a source to the published port.
 func (p pool) match(from string) string {
-	return fmt.Sprintf("%s proto %s from %s to %s port %d", family(p.HostIP), p.Proto, from, p.destination(), p.Published)
+	return fmt.Sprintf("%s proto %s from %s to %s port %d", family(p.HostIP), p.Proto, from, p.to, p.Published)
 }
 
 // table returns the name of the table with the addresses, such as satl_p8080_tcp_80.
@@ -117,16 +119,6 @@ func (p pool) closedEntries() []string {
 		return []string{"::/0"}
 	}
 	return []string{"0.0.0.0/0"}
-}
-
-// destination returns the destination that the pool's rule matches: "(self)" is the
-// host's current addresses (pf.conf(5)). "any" would also match connections of tasks to
-// that port on other hosts.
-func (p pool) destination() string {
-	if p.Key().AnyHost() {
-		return "(self)"
-	}
-	return p.HostIP.String()
 }
 
 // poolsOf returns the pools in the order of their rules: the first translation rule that
@@ -173,10 +165,13 @@ type hostConfig struct {
 	group   string   // interface group of our bridges and their ports
 	uplinks []string // interfaces that lead out of the host, sorted
 	local   bool     // pf redirects the host's own connections, see FiltersLocal
+	retags  bool     // a rule before our anchor may replace our tag
+	ports   portclaims.Report
 }
 
 func (p hostConfig) equal(o hostConfig) bool {
-	return p.group == o.group && p.local == o.local && slices.Equal(p.uplinks, o.uplinks)
+	samePorts := slices.Equal(p.ports.Addrs, o.ports.Addrs) && slices.EqualFunc(p.ports.Claims, o.ports.Claims, portclaims.Claim.Equal)
+	return p.group == o.group && p.local == o.local && p.retags == o.retags && slices.Equal(p.uplinks, o.uplinks) && samePorts
 }
 
 // extent selects what rdrText returns.
@@ -232,16 +227,25 @@ func rdrText(r redirect.Rules, host hostConfig, what extent) string {
 			}
 		}
 	}
-	for _, p := range poolsOf(r) {
-		dns(p)
-		if p.forwarded() {
-			p.filterProxied(&filter, r.Subnets)
-			continue
+	// Unlike "rdr pass", this lets the operator's quick rules before our anchor block clients. It needs the tag.
+	action := "rdr"
+	if host.retags {
+		action = "rdr pass"
+	} else if len(r.Pools) > 0 {
+		fmt.Fprintf(&filter, "pass in quick from any to any tagged %s flags any keep state\n", tag)
+	}
+	for _, whole := range poolsOf(r) {
+		dns(whole)
+		for _, p := range host.placed(whole) {
+			if p.forwarded() {
+				p.filterProxied(&filter, r.Subnets)
+				continue
+			}
+			fmt.Fprintf(&translation, "no rdr %s\n", p.match("<"+p.closedTable()+">"))
+			fmt.Fprintf(&translation, "%s %s%s tag %s -> <%s> port %d round-robin\n", action, on, p.match("any"), tag, p.table(), p.target)
+			// Packets that were not redirected are refused.
+			fmt.Fprintf(&filter, "block return in quick on ! lo0 %s\n", p.match("any"))
 		}
-		fmt.Fprintf(&translation, "no rdr %s\n", p.match("<"+p.closedTable()+">"))
-		fmt.Fprintf(&translation, "rdr pass %s%s tag %s -> <%s> port %d round-robin\n", on, p.match("any"), tag, p.table(), p.target)
-		// Redirected packets skip the filter rules ("rdr pass"); others are refused.
-		fmt.Fprintf(&filter, "block return in quick on ! lo0 %s\n", p.match("any"))
 	}
 	isolate(&tables, &filter, r.Subnets, host)
 	filterVirtual(&filter, r.Virtual, host)

@@ -13,6 +13,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"satld/internal/model/portclaims"
 	"satld/traffic/redirect"
 )
 
@@ -32,8 +33,8 @@ var (
 	// Networks that reach other nodes. The bridge does not have the first address of the subnet.
 	across = redirect.Subnet{Bridge: "sbaaaaaaaaaa", Prefix: netip.MustParsePrefix("10.0.1.0/24"), BridgeAddr: netip.MustParseAddr("10.0.1.7"), Remote: true}
 	closed = redirect.Subnet{Bridge: "sbbbbbbbbbbb", Prefix: netip.MustParsePrefix("10.0.2.0/24"), BridgeAddr: netip.MustParseAddr("10.0.2.7"), Remote: true, Internal: true}
-	here   = hostConfig{group: "satl01234567g", uplinks: []string{"vtnet0"}}
-	wide   = hostConfig{group: "satl01234567g", uplinks: []string{"ice0", "vtnet0.7"}, local: true}
+	here   = hostConfig{group: "satl01234567g", uplinks: []string{"vtnet0"}, ports: portclaims.Report{Addrs: []netip.Addr{netip.MustParseAddr("192.0.2.1"), host6}}}
+	wide   = hostConfig{group: "satl01234567g", uplinks: []string{"ice0", "vtnet0.7"}, local: true, ports: here.ports}
 
 	back6     = redirect.Subnet{Bridge: back.Bridge, Prefix: netip.MustParsePrefix("fd00:1::/64")}
 	internal6 = redirect.Subnet{Bridge: internal.Bridge, Prefix: netip.MustParsePrefix("fd00:2::/64"), Internal: true}
@@ -121,7 +122,7 @@ var someRules = rapid.Custom(func(t *rapid.T) redirect.Rules {
 	return redirect.Rules{Pools: rapid.SliceOfN(pool, 0, 6).Draw(t, "pools"), Subnets: subnets}.Normalise()
 })
 
-var rdrRule = regexp.MustCompile(`^rdr pass .* to (\S+) port (\d+) .*-> <(\S+)> port \d+ round-robin$`)
+var rdrRule = regexp.MustCompile(`^rdr .* to (\S+) port (\d+) .*-> <(\S+)> port \d+ round-robin$`)
 
 // There is one rule with one table for each address, port and protocol. Rules are in the order
 // that pf requires. Ports on one address come before those on every address. Endpoints appear

@@ -298,7 +298,7 @@ func TestFakeHostFirewallIsLeftAlone(t *testing.T) {
 		}
 	}
 	n.MainRuleset("pass all\n")
-	if _, err := pf.New(t.Context(), pf.Config{Run: command.Run}); err == nil || !strings.Contains(err.Error(), `nat-anchor "satl/*"; rdr-anchor "satl/*"; anchor "satl/*"`) {
+	if _, err := pf.New(t.Context(), pf.Config{Run: command.Run}); err == nil || !strings.Contains(err.Error(), `nat-anchor "satl/*"; rdr-anchor "satl/*"; no nat tagged satl; no rdr tagged satl; anchor "satl/*"`) {
 		t.Errorf("without the anchor lines: %v", err)
 	}
 }
@@ -337,7 +337,7 @@ func TestFakeFlushIsRepaired(t *testing.T) {
 	}
 	n.MainRuleset("pass all\n")
 	n.steps(auditEvery)
-	if w := n.filter.Warnings(t.Context(), nil); len(w) != 1 || !strings.Contains(w[0], "add these three lines to /etc/pf.conf") {
+	if w := n.filter.Warnings(t.Context(), nil); len(w) != 1 || !strings.Contains(w[0], "add these lines to /etc/pf.conf") {
 		t.Errorf("%v", w)
 	}
 	n.MainRuleset(fakefreebsd.MainRuleset)

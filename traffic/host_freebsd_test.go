@@ -221,7 +221,7 @@ func TestHostLife(t *testing.T) {
 	n.expect(t, "both withdrawn", n.jails[2], "refused")
 	must(t, n.Remove(t.Context(), a.ContainerID))
 	must(t, n.Remove(t.Context(), b.ContainerID))
-	if out, err := jailtest.Run("pfctl", "-a", "satl/rdr_"+n.net.Mark(), "-s", "nat"); err != nil || strings.Contains(out, "rdr pass") {
+	if out, err := jailtest.Run("pfctl", "-a", "satl/rdr_"+n.net.Mark(), "-s", "nat"); err != nil || strings.Contains(out, "round-robin") {
 		t.Errorf("left: %s, %v", out, err)
 	}
 }

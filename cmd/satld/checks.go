@@ -107,7 +107,7 @@ func (c Config) checkFilter(ctx context.Context, u checkup) []finding.Finding {
 		}
 		return []finding.Finding{own.Unchecked(errNeedsRoot), firewall.Topic.Unchecked(errNeedsRoot)}
 	case c.Redirect != "nft":
-		return append(pf.Check(ctx, pf.Config{Group: u.networks.Group, CheckOnly: c.Redirect == pfCheck}, u.networks.Subnets), checkIPFW(ctx, u.networks.Bridges))
+		return append(c.checkPF(ctx, u.networks), checkIPFW(ctx, u.networks.Bridges))
 	}
 	own := u.nft()
 	if own.Severity == finding.Failure {
@@ -117,6 +117,12 @@ func (c Config) checkFilter(ctx context.Context, u checkup) []finding.Finding {
 		Bridges: u.networks.Bridges, Subnets: u.networks.Subnets, Served: u.served, Served6: u.served6,
 		Nodes: c.nodePorts(u.networks), Clustered: u.networks.Tunnels,
 	})...)
+}
+
+// checkPF compares pf.conf with what the networks need.
+func (c Config) checkPF(ctx context.Context, r network.Report) []finding.Finding {
+	uplinks := func(context.Context) ([]string, error) { return r.Uplinks, nil }
+	return pf.Check(ctx, pf.Config{Group: r.Group, Networks: subnetsOf(r.Networks), Uplinks: c.uplinksOr(uplinks), CheckOnly: c.Redirect == pfCheck}, r.Subnets)
 }
 
 // nodePorts returns the ports that other nodes connect to.

@@ -259,10 +259,13 @@ func (d *daemon) openExecutor(ctx context.Context) (err error) {
 	return nil
 }
 
-// reportFaults adds the lasting failures of DNS and networks to the labels of this node.
+// reportFaults adds the lasting failures of DNS and networks, and what pf has found, to the labels of this node.
 func (d *daemon) reportFaults(labels map[string]string) {
 	nodefault.DNS.Report(labels, d.names.Problem())
 	nodefault.Network.Report(labels, d.repairFailures.Lasting())
+	if filter := d.host.pf(); filter != nil {
+		filter.AddLabels(labels)
+	}
 }
 
 // openCluster opens this node's part of the cluster, and then the gateways' DNS.

@@ -67,9 +67,11 @@ func (a *announcedNetworks) announce(ctx context.Context) {
 }
 
 // subnets returns the networks in the form that the packet filter needs.
-func subnets(networks *network.Manager) []redirect.Subnet {
+func subnets(networks *network.Manager) []redirect.Subnet { return subnetsOf(networks.List()) }
+
+func subnetsOf(networks []network.Network) []redirect.Subnet {
 	var out []redirect.Subnet
-	for _, n := range networks.List() {
+	for _, n := range networks {
 		s := redirect.Subnet{Bridge: n.Bridge, Prefix: n.Subnet, Internal: n.Internal, BridgeAddr: n.Gateway, Tunnel: n.VNI != 0}
 		if n.Encrypted {
 			s.Underlay = network.InnerPool

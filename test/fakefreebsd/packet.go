@@ -97,7 +97,7 @@ func evaluate(w *world.World, p pfconf.Packet) Verdict {
 	arrive(w, &p)
 	v, passed := translate(w, p)
 	if !passed && !v.Dropped {
-		v = filter(w, p)
+		v = filter(w, p, v.Backend)
 	}
 	if v.Refused || v.Dropped {
 		return v
@@ -155,14 +155,19 @@ func arrive(w *world.World, p *pfconf.Packet) {
 }
 
 // firstMatch returns the first relevant rule that matches, and the tables of its
-// anchor. It looks in the anchors that the main ruleset evaluates with lines of
-// kind hook, such as rdr-anchor.
+// anchor. It looks in the main ruleset, and in the anchors that this evaluates
+// with lines of kind hook, such as rdr-anchor.
 func firstMatch(w *world.World, p pfconf.Packet, hook string, relevant func(pfconf.Rule) bool) (pfconf.Rule, map[string]*world.Table) {
 	for _, h := range w.PF.Rules("").Rules {
-		for _, name := range w.PF.AnchorNames() {
-			if h.Action != hook || !strings.HasPrefix(name, strings.TrimSuffix(h.Anchor, "*")) {
-				continue
+		names, rules := []string{""}, func(string) []pfconf.Rule { return []pfconf.Rule{h} }
+		if h.Anchor != "" {
+			elsewhere := func(name string) bool {
+				return h.Action != hook || !strings.HasPrefix(name, strings.TrimSuffix(h.Anchor, "*"))
 			}
+			names = slices.DeleteFunc(w.PF.AnchorNames(), elsewhere)
+			rules = func(name string) []pfconf.Rule { return w.PF.Rules(name).Rules }
+		}
+		for _, name := range names {
 			tables := w.PF.Anchors[name].Tables
 			p.Tables = func(t string) []string {
 				if tables[t] == nil {
@@ -170,7 +175,7 @@ func firstMatch(w *world.World, p pfconf.Packet, hook string, relevant func(pfco
 				}
 				return tables[t].Addrs
 			}
-			for _, r := range w.PF.Rules(name).Rules {
+			for _, r := range rules(name) {
 				if relevant(r) && r.Matches(p) {
 					return r, tables
 				}
@@ -196,11 +201,17 @@ func translate(w *world.World, p pfconf.Packet) (v Verdict, passed bool) {
 	}
 	t.Next++
 	port := cmp.Or(r.TargetPort, strconv.Itoa(int(p.To.Port())))
-	return Verdict{Backend: netip.MustParseAddrPort(net.JoinHostPort(t.Addrs[t.Next%len(t.Addrs)], port))}, true
+	return Verdict{Backend: netip.MustParseAddrPort(net.JoinHostPort(t.Addrs[t.Next%len(t.Addrs)], port))}, r.Action == "rdr pass"
 }
 
-// filter applies the first matching filter rule for arriving packets.
-func filter(w *world.World, p pfconf.Packet) Verdict {
+// filter applies the first matching quick rule for arriving packets. It sees a redirected one with its tag and its backend.
+func filter(w *world.World, p pfconf.Packet, backend netip.AddrPort) Verdict {
+	if backend.IsValid() {
+		p.To, p.Tagged = backend, true
+	}
 	r, _ := firstMatch(w, p, "anchor", func(r pfconf.Rule) bool { return strings.HasSuffix(r.Action, " in quick") })
-	return Verdict{Refused: strings.HasPrefix(r.Action, "block return"), Dropped: strings.HasPrefix(r.Action, "block drop")}
+	if strings.HasPrefix(r.Action, "block") {
+		return Verdict{Refused: strings.HasPrefix(r.Action, "block return"), Dropped: strings.HasPrefix(r.Action, "block drop")}
+	}
+	return Verdict{Backend: backend}
 }

@@ -42,6 +42,12 @@ func MayLoadPF() bool { return os.Getenv("SATL_TEST_LOAD_PF") != "" }
 // BlockByDefault loads a pf.conf that blocks by default and ends with the given rules, until the test ends.
 func BlockByDefault(t testing.TB, uplink, subnet, rules string) {
 	t.Helper()
+	LoadPF(t, fmt.Sprintf(firewall, uplink, subnet, rules))
+}
+
+// LoadPF replaces pf's main ruleset until the test ends.
+func LoadPF(t testing.TB, conf string) {
+	t.Helper()
 	if !MayLoadPF() {
 		t.Skip("SKIPPED: replaces pf's rules; allow that with scripts/freebsd-test -D")
 	}
@@ -57,7 +63,7 @@ func BlockByDefault(t testing.TB, uplink, subnet, rules string) {
 		Must(t, err)
 	}
 	path := filepath.Join(t.TempDir(), "pf.conf")
-	Must(t, os.WriteFile(path, fmt.Appendf(nil, firewall, uplink, subnet, rules), 0o600))
+	Must(t, os.WriteFile(path, []byte(conf), 0o600))
 	t.Cleanup(func() { load("/etc/pf.conf") })
 	load(path)
 }

@@ -65,6 +65,8 @@ type Config struct {
 	// Addrs returns the addresses of the host to serve besides the loopback ones; optional.
 	// It is called at the first Apply and then every 5 s.
 	Addrs func(ctx context.Context) ([]netip.Addr, error)
+	// Yields reports whether another jail or redirect keeps a port on one of Addrs; optional.
+	Yields func(proto string, at netip.AddrPort) bool
 	// IPv4Redirected is set if the packet filter redirects all connections over IPv4, also those of the
 	// host, except to ports with ProxyProtocol.
 	IPv4Redirected bool

@@ -57,7 +57,9 @@ func (f *Forwarder) places(ports func(uint16) bool) map[place]*pool {
 				continue
 			}
 			for _, a := range f.addrsOf(p) {
-				out[place{p.key.Proto, netip.AddrPortFrom(a, p.key.Published)}] = p
+				if at := netip.AddrPortFrom(a, p.key.Published); f.cfg.Yields == nil || !f.cfg.Yields(p.key.Proto, at) {
+					out[place{p.key.Proto, at}] = p
+				}
 			}
 		}
 	}

@@ -8,11 +8,10 @@ import (
 	"strings"
 )
 
-// PFPacket is the first packet of a client of a published port, as pf's filter rules see it.
+// PFPacket is the first packet of a connection, as pf's filter rules see it.
 type PFPacket struct {
-	// Tag is set if the packet was redirected, and leaves through a bridge. Otherwise it arrives for a port that the
-	// host serves itself, and satld's anchor passes it.
-	Tag       string
+	Out       bool   // it leaves through the interface
+	Tag       string // set if it was redirected
 	Interface string
 	Groups    []string // of the interface; nil: unknown
 	Proto     string
@@ -28,14 +27,14 @@ type PFBlock struct {
 }
 
 // Blocker returns the rule that drops p, whichever host has sent it. Tables and other anchors are not read: if
-// they could pass p, it counts as passing.
+// they could pass p, it counts as passing. satld's anchor passes p when it arrives.
 func (rules PF) Blocker(p PFPacket) (last PFBlock, found bool) {
 	early := true
 	for _, r := range rules {
 		a := r.test(p)
 		switch {
 		case a == no:
-		case r.ours && p.Tag == "":
+		case r.ours && !p.Out:
 			return PFBlock{}, false
 		case r.ours:
 			early = false
@@ -57,7 +56,7 @@ func (rules PF) Blocker(p PFPacket) (last PFBlock, found bool) {
 
 func (r pfRule) test(p PFPacket) answer {
 	direction, af, port := "in", "inet", int(p.To.Port())
-	if p.Tag != "" {
+	if p.Out {
 		direction = "out"
 	}
 	if p.To.Addr().Is6() {

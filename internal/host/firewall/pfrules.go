@@ -9,13 +9,17 @@ import (
 	"strings"
 )
 
-// PF has the filter rules of pf's main ruleset.
+// PF has filter rules or translation rules of pf.
 type PF []pfRule
 
 // pfRule is a rule. An empty field matches every packet.
 type pfRule struct {
 	text                     string
-	action                   string // pass, block, match or anchor
+	action                   string // one of pfActions
+	anchor                   string // that it evaluates
+	target                   string // of a translation
+	redirects                bool   // it is a filter rule with rdr-to
+	hasPorts                 bool   // ports is nil all the same if they are unknown
 	ours                     bool   // it is satld's anchor
 	quick, tags              bool
 	direction, family, proto string
@@ -39,14 +43,15 @@ type portRange struct {
 // privileged reports whether the range is known, and has only ports that ordinary clients do not connect from.
 func (r *portRange) privileged() bool { return r != nil && !r.negated && r.last < 1024 }
 
-// ParsePF parses the output of `pfctl -s rules`. It skips the contents of inline anchors.
+var pfActions = []string{"pass", "block", "match", "anchor", "no nat", "nat-anchor", "rdr", "no rdr", "rdr-anchor", "binat", "binat-anchor"}
+
+// ParsePF parses the output of `pfctl -s rules` or `pfctl -s nat`. It skips the contents of inline anchors.
 func ParsePF(listing string) (rules PF) {
 	depth := 0
 	for line := range strings.Lines(listing) {
 		line = strings.TrimSpace(line)
-		action, _, _ := strings.Cut(line, " ")
-		if depth == 0 && slices.Contains([]string{"pass", "block", "match", "anchor"}, action) {
-			rules = append(rules, parsePFRule(line))
+		if r := parsePFRule(line); depth == 0 && slices.Contains(pfActions, r.action) {
+			rules = append(rules, r)
 		}
 		if strings.HasSuffix(line, "{") {
 			depth++
@@ -60,14 +65,24 @@ func ParsePF(listing string) (rules PF) {
 func parsePFRule(line string) pfRule {
 	w := splitRule(line)
 	r := pfRule{text: line, action: w.next()}
+	if r.action == "no" {
+		r.action += " " + w.next()
+	}
+	if strings.HasSuffix(r.action, "anchor") && len(w) > 0 && strings.HasPrefix(w[0], `"`) {
+		r.anchor = strings.Trim(w.next(), `"`)
+		r.ours = r.anchor == "satl/*"
+	}
 	for len(w) > 0 {
 		negated := w.skip("!")
 		switch word := w.next(); word {
 		case "drop", "return", "return-rst", "all", "log":
 		case "label", "ridentifier":
 			w.next()
-		case `"satl/*"`:
-			r.ours = true
+		case "->":
+			r.target = w.next()
+			return r
+		case "rdr-to":
+			r.redirects = true
 		case "quick":
 			r.quick = true
 		case "in", "out":
@@ -86,7 +101,7 @@ func parsePFRule(line string) pfRule {
 		case "to":
 			r.to = w.operand()
 			if w.skip("port") {
-				r.ports = w.ports(r.proto)
+				r.ports, r.hasPorts = w.ports(r.proto), true
 				r.uncertain = r.uncertain || r.ports == nil
 			}
 		case "tag":

@@ -22,7 +22,7 @@ import (
 type Ruleset struct {
 	Tables []Table
 	Rules  []Rule
-	Skip   string // the interface that pf ignores
+	Skip   []string // the interfaces that pf ignores
 }
 
 // Table is the declaration of a table.
@@ -43,6 +43,7 @@ type Rule struct {
 	// "! ". Empty fields match everything.
 	On, Family, Proto, From, To, Port string
 	Target, TargetPort                string
+	Tagging                           string // "tag", "tagged" or "! tagged"; there is only one tag
 }
 
 const (
@@ -55,10 +56,10 @@ const (
 var (
 	tableForm  = form(`^table <(` + tableName + `)> (persist|const)(?: \{(?: (.+))? \})?$`)
 	anchorForm = form(`^((?:nat-|rdr-)?anchor) "(.+)"$`)
-	ruleForm   = form(`^(nat|no nat|no rdr|rdr pass|pass (?:in |out )?quick|block (?:drop|return) (?:in|out) quick)(?: on ((?:! )?` + iface + `))?(?: (inet6?))?` +
-		`(?: proto (tcp|udp|ipv6-icmp))? from ` + host + ` to ` + host + `(?: port (\d{1,5}(?::\d{1,5})?))?(?: (?:tag|tagged|! tagged) \w+)?` +
+	ruleForm   = form(`^(nat|no nat|no rdr|rdr pass|rdr|pass (?:in |out )?quick|block (?:drop|return) (?:in|out) quick)(?: on ((?:! )?` + iface + `))?(?: (inet6?))?` +
+		`(?: proto (tcp|udp|ipv6-icmp))? from ` + host + ` to ` + host + `(?: port (\d{1,5}(?::\d{1,5})?))?(?: (tag|tagged|! tagged) \w+)?` +
 		`(?: icmp6-type \{ neighbrsol, neighbradv \} no state)?` +
-		`(?: flags any keep state \(sloppy(?:, tcp\.(?:closing|finwait|closed) \d+)*\))?` +
+		`(?: flags any keep state(?: \(sloppy(?:, tcp\.(?:closing|finwait|closed) \d+)*\))?)?` +
 		`(?: -> (<` + tableName + `>|\(` + iface + `(?::0)?\)|[\da-f:.]+)(?:(?: port (\d{1,5}))? round-robin| port \d{1,5}:\d{1,5})?)?$`)
 )
 
@@ -87,7 +88,7 @@ func Parse(text string) (Ruleset, error) {
 // options, 2 for translation, 3 for filter rules, 0 for what may be anywhere.
 func (s *Ruleset) add(line string) (stage int, err error) {
 	if name, ok := strings.CutPrefix(line, "set skip on "); ok {
-		s.Skip = name
+		s.Skip = append(s.Skip, name)
 		return 1, nil
 	}
 	if m := tableForm().FindStringSubmatch(line); m != nil {
@@ -108,7 +109,8 @@ func (s *Ruleset) add(line string) (stage int, err error) {
 	if m := anchorForm().FindStringSubmatch(line); m != nil {
 		r.Action, r.Anchor = m[1], m[2]
 	} else if m := ruleForm().FindStringSubmatch(line); m != nil {
-		r.Action, r.On, r.Family, r.Proto, r.From, r.To, r.Port, r.Target, r.TargetPort = m[1], m[2], m[3], m[4], m[5], m[6], m[7], m[8], m[9]
+		r.Action, r.On, r.Family, r.Proto, r.From, r.To, r.Port = m[1], m[2], m[3], m[4], m[5], m[6], m[7]
+		r.Tagging, r.Target, r.TargetPort = m[8], m[9], m[10]
 		if err := r.check(); err != nil {
 			return 0, err
 		}
@@ -125,7 +127,7 @@ func (s *Ruleset) add(line string) (stage int, err error) {
 }
 
 func (r Rule) check() error {
-	if (r.Target != "") != (r.Action == "nat" || r.Action == "rdr pass") {
+	if (r.Target != "") != (r.Action == "nat" || r.Action == "rdr" || r.Action == "rdr pass") {
 		return errors.New("syntax error")
 	}
 	if r.Port != "" && r.Proto == "" {
@@ -178,12 +180,16 @@ type Packet struct {
 	From, To netip.AddrPort
 	On       []string // name and groups of the interface
 	Self     []netip.Addr
+	Tagged   bool
 	Tables   func(name string) []string
 }
 
 // Matches reports whether the rule applies to a packet.
 func (r Rule) Matches(p Packet) bool {
 	on, not := strings.CutPrefix(r.On, "! ")
+	if r.Tagging == "tagged" && !p.Tagged || r.Tagging == "! tagged" && p.Tagged {
+		return false
+	}
 	return (r.On == "" || slices.Contains(p.On, on) != not) && (r.Proto == "" || r.Proto == p.Proto) && r.hasFamilyOf(p.To.Addr()) &&
 		r.hasPort(p.To.Port()) && p.holds(r.From, p.From.Addr()) && p.holds(r.To, p.To.Addr())
 }

@@ -56,7 +56,7 @@ func pfInterfaces(c *call) error {
 	skipped := c.w.PF.Rules("").Skip
 	for _, l := range c.w.Links {
 		skip := ""
-		if l.Name == skipped {
+		if slices.Contains(skipped, l.Name) {
 			skip = " (skip)"
 		}
 		c.printf("%s%s\n", l.Name, skip)
