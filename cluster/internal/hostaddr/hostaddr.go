@@ -15,6 +15,9 @@ import (
 // lookupTimeout bounds the resolution of a host's name.
 const lookupTimeout = 3 * time.Second
 
+// faraway is an address for documentation (RFC 5737), to which only the default route leads.
+const faraway = "203.0.113.1"
+
 // Routes knows the addresses and routes of a machine.
 type Routes interface {
 	// Addrs returns its addresses with their prefix lengths, in the order of its interfaces.
@@ -108,7 +111,7 @@ func (m Machine) Usable(also map[netip.Addr]bool) ([]netip.Addr, error) {
 	return slices.DeleteFunc(addrs, func(a netip.Addr) bool { return !m.usable(a) && (!also[a] || a.IsLoopback()) }), err
 }
 
-// Choose returns the address from which the machine reaches its peers, or else its first one. It prefers IPv4,
+// Choose returns the address from which the machine reaches its peers, or else its main one. It prefers IPv4,
 // which FreeBSD's tunnels need. While there is no route or no address, it returns last, because DHCP usually
 // brings that back. If last is invalid too, the loopback address is enough for a cluster of one node.
 func (m Machine) Choose(ctx context.Context, last netip.Addr, peers []string) (netip.Addr, error) {
@@ -132,6 +135,11 @@ func (m Machine) Choose(ctx context.Context, last netip.Addr, peers []string) (n
 	if err != nil {
 		return last, err
 	}
+	if len(peers) == 0 {
+		if sources, err = m.mainAddrs(ctx, last); err != nil {
+			return last, err
+		}
+	}
 	candidates := slices.DeleteFunc(append(sources, addrs...), func(a netip.Addr) bool { return !m.usable(a) })
 	if i := slices.IndexFunc(candidates, netip.Addr.Is4); i >= 0 {
 		return candidates[i], nil
@@ -143,6 +151,21 @@ func (m Machine) Choose(ctx context.Context, last netip.Addr, peers []string) (n
 		return last, nil
 	}
 	return netip.MustParseAddr("127.0.0.1"), nil
+}
+
+// mainAddrs returns the address of the default route, and then last, if the machine has them. The order of
+// interfaces says less, because a bridge comes after all cards, also when it has taken over the address of the first.
+func (m Machine) mainAddrs(ctx context.Context, last netip.Addr) (found []netip.Addr, _ error) {
+	addrs, err := m.Addrs()
+	outward := m.Source(ctx, faraway)
+	// An address without a subnet is usually that of a VPN.
+	if slices.ContainsFunc(addrs, func(p netip.Prefix) bool { return p.Addr() == outward && !p.IsSingleIP() }) {
+		found = append(found, outward)
+	}
+	if slices.ContainsFunc(addrs, func(p netip.Prefix) bool { return p.Addr() == last }) {
+		found = append(found, last)
+	}
+	return found, err
 }
 
 func (m Machine) usable(a netip.Addr) bool {

@@ -60,3 +60,35 @@ func TestChoose(t *testing.T) {
 		}
 	}
 }
+
+// withDefault is a machine whose default route has a source, which may be one without a subnet.
+type withDefault struct {
+	fakeRoutes
+	source netip.Prefix
+}
+
+func (r withDefault) Addrs() ([]netip.Prefix, error) {
+	addrs, err := r.fakeRoutes.Addrs()
+	return append(addrs, r.source), err
+}
+
+func (r withDefault) Source(context.Context, string) netip.Addr { return r.source.Addr() }
+
+func TestChooseWithoutPeers(t *testing.T) {
+	const card, moved = "198.51.100.1", "192.0.2.1"
+	for name, c := range map[string]struct {
+		routes     Routes
+		last, want string
+	}{
+		"the address has moved to a bridge": {withDefault{card, netip.MustParsePrefix(moved + "/24")}, moved, moved},
+		"it was gone meanwhile":             {withDefault{card, netip.MustParsePrefix(moved + "/24")}, card, moved},
+		"it was there before satld":         {withDefault{card, netip.MustParsePrefix(moved + "/24")}, "", moved},
+		"there is no default route":         {fakeRoutes(card + " " + moved), moved, moved},
+		"a VPN has the default route":       {withDefault{card, netip.MustParsePrefix("10.64.0.2/32")}, "", card},
+	} {
+		last, _ := netip.ParseAddr(c.last)
+		if got, err := (Machine{Routes: c.routes}).Choose(t.Context(), last, nil); err != nil || got.String() != c.want {
+			t.Errorf("%s: %v, %v, want %s", name, got, err, c.want)
+		}
+	}
+}

@@ -140,7 +140,7 @@ func TestLateDHCPWithTwoInterfaces(t *testing.T) {
 	}
 }
 
-// The first address of both machines leads nowhere.
+// The address of both machines' default routes leads nowhere.
 func TestJoinWithTwoAddresses(t *testing.T) {
 	harness.Parallel(t)
 	s := webSite{harness.NewSite(t, 0), 2}
@@ -153,8 +153,9 @@ func TestJoinWithTwoAddresses(t *testing.T) {
 			t.Errorf("node %d advertises an address before it has one", i)
 		}
 		first := fmt.Sprintf("10.76.%d.1", i)
-		s.In(s.NodeNS(i), "addr", "add", first+"/32", "dev", "lo")
+		s.In(s.NodeNS(i), "addr", "add", first+"/24", "dev", "lo")
 		s.SetAddr(i, s.Addr(i))
+		s.In(s.NodeNS(i), "route", "replace", "default", "via", "10.77.0.254", "src", first)
 		harness.Eventually(t, time.Minute, "the node takes its first address", func() bool { return advertises(first) })
 	}
 	manager, worker := s.Nodes[0], s.Nodes[1]
