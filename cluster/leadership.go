@@ -13,6 +13,7 @@ import (
 
 	"github.com/containerd/errdefs"
 	gogotypes "github.com/gogo/protobuf/types"
+	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/allocator"
@@ -21,6 +22,7 @@ import (
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/rpc"
 	"satld/cluster/internal/volumestate"
+	"satld/internal/model/deploys"
 	"satld/internal/model/liveness"
 	"satld/internal/util/loop"
 	"satld/network/wireguard"
@@ -136,7 +138,7 @@ func (l *leadership) start(ctx context.Context) *components {
 	alloc := allocator.New(l.store, l.pool, l.log)
 	run("allocator", alloc.Run)
 	run("key ring", (&keys.Ring{Store: l.store, Rotation: l.rotation, Log: l.log}).Run)
-	run("scheduler", func(ctx context.Context) error { return orchestrator.RunScheduler(ctx, l.store) })
+	run("scheduler", func(ctx context.Context) error { return orchestrator.Schedule(ctx, l.store, l.originOf) })
 	orch := orchestrator.New(l.store, l.id.NodeID(), l.log)
 	orch.Allocate, orch.Liveness = alloc.Ahead, liveness.NewChecker(l.nodes)
 	run("orchestrator", orch.Run)
@@ -156,4 +158,13 @@ func (l *leadership) raiseHeartbeat() error {
 		c.Spec.Dispatcher.HeartbeatPeriod = gogotypes.DurationProto(dispatch.MinHeartbeat)
 		return store.UpdateCluster(tx, c)
 	})
+}
+
+// originOf is deploys.Origin for the scheduler, which can do without the deploys that cannot be read.
+func (l *leadership) originOf(tx store.ReadTx, stack string) (nodeID string, coming []*api.ServiceSpec) {
+	nodeID, coming, err := deploys.Origin(tx, stack)
+	if err != nil {
+		l.log.Warn("cannot read a deploy to place its tasks", "stack", stack, "err", err)
+	}
+	return nodeID, coming
 }

@@ -291,8 +291,9 @@ func (o *Orchestrator) MayReplace(ctx context.Context, taskID string) (bool, err
 	return may, nil
 }
 
-// RunScheduler assigns tasks to nodes until ctx is done.
-func RunScheduler(ctx context.Context, s *store.MemoryStore) error {
-	placement.Run(ctx, s)
+// Schedule assigns tasks to nodes until ctx is done. origin returns the ID of the node on which a stack was last
+// deployed, or "", and the specs of its running deploys.
+func Schedule(ctx context.Context, s *store.MemoryStore, origin func(tx store.ReadTx, stack string) (string, []*api.ServiceSpec)) error {
+	placement.Run(ctx, s, origin)
 	return nil
 }

@@ -3,9 +3,11 @@
 package orchestrator
 
 import (
+	"context"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/restart"
 	"satld/orchestrator/internal/view"
@@ -17,6 +19,13 @@ import (
 //
 // Deprecated: use DelayText.
 func Waits(t *api.Task, now time.Time) string { return DelayText(t, now) }
+
+// RunScheduler is Schedule without deploys.
+//
+// Deprecated: use Schedule.
+func RunScheduler(ctx context.Context, s *store.MemoryStore) error {
+	return Schedule(ctx, s, func(store.ReadTx, string) (string, []*api.ServiceSpec) { return "", nil })
+}
 
 // The types of two fields of View.
 type (

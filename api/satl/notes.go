@@ -23,6 +23,7 @@ const (
 	PortUnused      NoteKind = "port-unused"      // nothing listens where one of several published ports leads
 	PortShared      NoteKind = "port-shared"      // a process of a host, or another jail, has a published port too
 	AddressMissing  NoteKind = "address-missing"  // no node has an address on which it publishes a port
+	RunsApart       NoteKind = "runs-apart"       // it is in the host's network, but not on the node of the project's other services there
 	ClientsPinned   NoteKind = "clients-pinned"   // they keep their connections, so tasks that were added get no requests
 	Crashes         NoteKind = "crashes"          // it crashes again and again, although it may serve now
 	OtherCause      NoteKind = "other-cause"      // see Diagnosis.Also

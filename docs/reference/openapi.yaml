@@ -2458,6 +2458,7 @@ components:
         - `port-unused`: nothing listens where one of several published ports leads
         - `port-shared`: a process of a host has a published port too
         - `address-missing`: no node has an address on which it publishes a port
+        - `runs-apart`: it is in the host's network, but not on the node of the project's other services there
         - `clients-pinned`: they keep their connections, so tasks that were added get no requests
         - `crashes`: it crashes again and again, although it may serve now
         - `other-cause`: see Diagnosis.Also
@@ -2465,7 +2466,7 @@ components:
         - `limits-ignored`: a node does not enforce its resource limits
         - `health-label`: a task does not answer the health label of its image, which may be no fault
         - `node-avoided`: its application is unhealthy on a node, and its traffic follows that
-      enum: [no-probe, label, keys, required-missing, redirect, oom-kill, port-unused, port-shared, address-missing, clients-pinned, crashes, other-cause, awaits-members, limits-ignored, health-label, node-avoided]
+      enum: [no-probe, label, keys, required-missing, redirect, oom-kill, port-unused, port-shared, address-missing, runs-apart, clients-pinned, crashes, other-cause, awaits-members, limits-ignored, health-label, node-avoided]
     Notifications:
       type: object
       description: Notifications is the response of GET /satl/v1/notifications.

@@ -52,6 +52,7 @@ type Input struct {
 	Undone        uint64            // see undoneRevision
 
 	neighbours neighbours   // see readNeighbours
+	apart      *satl.Note   // see readApart
 	recent     recentDeploy // see readRecentDeploy
 	hidden     bool         // see hiddenFromPeers
 	local      bool         // made from this node's containers, which lack most of the spec

@@ -38,6 +38,9 @@ func (in Input) notes(d satl.Diagnosis) (notes []satl.Note) {
 		add(satl.AwaitsMembers, fault.Line("to keep a majority of the members serving, its rollout waits for "+members),
 			"It continues by itself when they serve.")
 	}
+	if in.apart != nil {
+		notes = append(notes, *in.apart)
+	}
 	var killed, redirected *api.Task
 	var unprobed, pinned bool
 	for _, t := range in.Tasks {

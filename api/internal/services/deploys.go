@@ -42,7 +42,7 @@ func (h *Handler) startDeploy(w http.ResponseWriter, r *http.Request) (err error
 	case in.Restart && in.Atomic:
 		return fault.Invalid("a Restart cannot be Atomic")
 	}
-	d := &deploys.Deploy{ID: identity.NewID(), Stack: httpx.PathVar(r, "name"), File: in.File, Atomic: in.Atomic, Timeout: in.Timeout}
+	d := &deploys.Deploy{ID: identity.NewID(), Stack: httpx.PathVar(r, "name"), File: in.File, Node: h.Cluster.NodeID(), Atomic: in.Atomic, Timeout: in.Timeout}
 	if in.Restart {
 		d.Kind = deploys.Restart
 	}

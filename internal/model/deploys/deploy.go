@@ -33,6 +33,7 @@ const (
 // Deploy is one command's change of a stack.
 type Deploy struct {
 	ID, Stack, File string
+	Node            string `json:",omitempty"` // the ID of the node that has received it; "" for a rollback
 	Kind            Kind
 	Undoes          bool // it is the Rollback of one deploy, not of the whole stack
 	Atomic          bool

@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/store/limits"
@@ -56,6 +58,30 @@ func Running(tx store.ReadTx, stack string) (all []*Deploy, err error) {
 		}
 	}
 	return all, err
+}
+
+// Origin returns the Node of a stack's latest deploy that has one, and the specs of its running deploys. If one cannot
+// be read, it returns what the others say, and an error.
+func Origin(tx store.ReadTx, stack string) (nodeID string, coming []*api.ServiceSpec, err error) {
+	var latest time.Time
+	for _, prefix := range []string{endedPrefix, runningPrefix} {
+		for r := range storepeek.EachResource(tx, prefix+stackKey(stack)) {
+			d := new(Deploy)
+			if decodeErr := records.Decode(r, d); decodeErr != nil {
+				err = errors.Join(err, decodeErr)
+				continue
+			}
+			if d.Node != "" && !d.Created.Before(latest) {
+				nodeID, latest = d.Node, d.Created
+			}
+			for _, it := range d.Items {
+				if it.Spec.ServiceSpec != nil {
+					coming = append(coming, it.Spec.ServiceSpec)
+				}
+			}
+		}
+	}
+	return nodeID, coming, err
 }
 
 // Save stores a deploy. One that has ended loses its specs, and stays for its client until later ones displace it.

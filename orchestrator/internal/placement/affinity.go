@@ -3,50 +3,49 @@
 package placement
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/scheduler"
+	"github.com/moby/swarmkit/v2/manager/constraint"
+	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/hostgroup"
 	"satld/internal/model/portaddr"
+	"satld/internal/model/taskstate"
+	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
 )
 
-// narrow returns those of the nodes on which a task without a node can do its work. If none of
-// these takes new tasks or meets its constraints, it returns all.
+// Origin returns the ID of the node on which a stack was last deployed, or "", and the specs of its running deploys.
+type Origin func(tx store.ReadTx, stack string) (nodeID string, coming []*api.ServiceSpec)
+
+// narrow returns the nodes on which a task without a node can do its work. It takes the first choice that
+// has room, if need be that of the task's predecessor. Without one it returns all, so no task waits for a choice.
 func (c *chooser) narrow(t *api.Task, nodes []*api.Node) []*api.Node {
-	if useful := open(t, c.withAddresses(t, nodes)); len(useful) > 0 {
-		return useful
+	choices := c.withPeers(t, nodes)
+	if addrs := portaddr.Singles(hostPorts(t)...); len(addrs) > 0 {
+		choices = append(choices, c.withAddresses(t, addrs, nodes))
+	}
+	if len(choices) == 0 {
+		return nodes
+	}
+	c.spec = trial{} // the next task may have other choices
+	defer func(own shared) { c.shared, c.why = own, refusal{} }(c.shared)
+	c.shared = c.sharedFor(t, true)
+	c.filters.SetTask(t)
+	for _, choice := range choices {
+		if slices.ContainsFunc(choice, c.fits) {
+			return choice
+		}
 	}
 	return nodes
 }
 
-// open returns the nodes that take new tasks, and meet the constraints of one.
-func open(t *api.Task, nodes []*api.Node) (left []*api.Node) {
-	if len(nodes) == 0 {
-		return nil
-	}
-	var filters scheduler.Pipeline
-	filters.AddFilter(new(readyFilter))
-	filters.AddFilter(new(scheduler.ConstraintFilter))
-	filters.AddFilter(new(scheduler.PlatformFilter))
-	filters.SetTask(t)
-	for _, n := range nodes {
-		if filters.Process(&scheduler.NodeInfo{Node: n}) {
-			left = append(left, n)
-		}
-	}
-	return left
-}
-
 // withAddresses returns the nodes that have an address of a task's ports in host mode, and no other
 // replica. Further replicas may run anywhere, as they must for an address that moves between nodes.
-func (c *chooser) withAddresses(t *api.Task, nodes []*api.Node) (found []*api.Node) {
-	addrs := portaddr.Singles(hostPorts(t)...)
-	if len(addrs) == 0 {
-		return nil
-	}
+func (c *chooser) withAddresses(t *api.Task, addrs []netip.Addr, nodes []*api.Node) (found []*api.Node) {
 	hasReplica := make(map[string]bool)
 	for stored := range storepeek.EachTaskOf(c.tx, t.ServiceID) {
 		if o := c.usage.placed[stored.ID]; o != nil && o.Slot != t.Slot && active(o) {
@@ -61,5 +60,64 @@ func (c *chooser) withAddresses(t *api.Task, nodes []*api.Node) (found []*api.No
 	return found
 }
 
-// hasAffinity reports whether narrow may give each task of a spec other nodes.
-func hasAffinity(t *api.Task) bool { return len(portaddr.Singles(hostPorts(t)...)) > 0 }
+// withPeers returns the choices for a member of a hostgroup, the best first: the nodes of its peers, and then those
+// that their constraints allow. Among these it prefers the node of the deploy, which has the project's files.
+func (c *chooser) withPeers(t *api.Task, nodes []*api.Node) (choices [][]*api.Node) {
+	s := storepeek.Service(c.tx, t.ServiceID)
+	if s == nil || len(nodes) < 2 {
+		return nil
+	}
+	project := hostgroup.Project(c.tx, &s.Spec)
+	if project == "" {
+		return nil
+	}
+	var specs []*api.ServiceSpec
+	for _, peer := range hostgroup.Peers(c.tx, s) {
+		specs = append(specs, &peer.Spec)
+		if id := c.nodeOf(peer); id != "" {
+			choices = append(choices, withID(nodes, id))
+		}
+	}
+	origin, coming := c.origin(c.tx, project)
+	for _, spec := range coming {
+		if hostgroup.IsPeer(c.tx, spec, s.Spec.Annotations.Name, project) {
+			specs = append(specs, spec)
+		}
+	}
+	if len(specs) == 0 {
+		return nil
+	}
+	allowed := slices.DeleteFunc(slices.Clone(nodes), func(n *api.Node) bool {
+		return slices.ContainsFunc(specs, func(spec *api.ServiceSpec) bool { return !Allows(spec.Task.Placement, n) })
+	})
+	return append(choices, withID(allowed, origin), allowed)
+}
+
+// nodeOf returns the node that the newest task of a service has, or will get because of its data, or "".
+func (c *chooser) nodeOf(s *api.Service) string {
+	tasks := slices.SortedFunc(storepeek.EachTaskOf(c.tx, s.ID), records.OldestFirst)
+	for _, stored := range slices.Backward(tasks) {
+		t := cmp.Or(c.usage.placed[stored.ID], c.usage.waiting[stored.ID])
+		if t == nil || !active(t) {
+			continue
+		}
+		if id := cmp.Or(t.NodeID, taskstate.Of(t).Volume.NodeID); id != "" {
+			return id
+		}
+	}
+	return ""
+}
+
+func withID(nodes []*api.Node, id string) []*api.Node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n *api.Node) bool { return n.ID != id })
+}
+
+// Allows reports whether a node meets the constraints of a placement, which may be nil.
+func Allows(p *api.Placement, n *api.Node) bool {
+	if p == nil || len(p.Constraints) == 0 {
+		return true
+	}
+	// The API refuses constraints that cannot be parsed.
+	constraints, err := constraint.Parse(p.Constraints)
+	return err != nil || constraint.NodeMatches(constraints, n)
+}

@@ -76,6 +76,7 @@ func (a *candidate) compare(b *candidate) int {
 type chooser struct {
 	tx         store.ReadTx
 	usage      *usage
+	origin     Origin
 	filters    scheduler.Pipeline
 	spec       trial // zero if the candidates are for one task only
 	candidates []*candidate
@@ -85,8 +86,8 @@ type chooser struct {
 	cuts       Cuts    // nil before the first task that can choose
 }
 
-func newChooser(tx store.ReadTx, u *usage) *chooser {
-	c := &chooser{tx: tx, usage: u}
+func newChooser(tx store.ReadTx, u *usage, origin Origin) *chooser {
+	c := &chooser{tx: tx, usage: u, origin: origin}
 	add := func(kind taskstate.Refusals, f scheduler.Filter) { c.filters.AddFilter(typedFilter{f, kind, &c.why}) }
 	add(taskstate.NodeUnavailable, new(readyFilter))
 	add(taskstate.NoResources, new(scheduler.ResourceFilter))
@@ -155,7 +156,7 @@ func (c *chooser) strand(t *api.Task) {
 
 func (c *chooser) list(t *api.Task, inPlace bool) {
 	c.service, c.shared, c.why = t.ServiceID, c.sharedFor(t, inPlace), refusal{}
-	if c.spec, c.candidates = (trial{}), nil; t.SpecVersion != nil && !inPlace && !hasAffinity(t) {
+	if c.spec, c.candidates = (trial{}), nil; t.SpecVersion != nil && !inPlace {
 		c.spec = trialOf(t, t.NodeID)
 	}
 	var nodes []*api.Node

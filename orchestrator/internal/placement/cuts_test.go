@@ -47,7 +47,7 @@ func TestBrokenPathsStrandFewNodes(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			simulate(t, Run, func(c *cluster) {
+			simulate(t, runOwn, func(c *cluster) {
 				report, err := datapath.Encode([]datapath.Problem{{Nodes: []string{"b", "c", "d"}}})
 				if err != nil {
 					c.Fatal(err)

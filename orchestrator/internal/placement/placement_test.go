@@ -29,6 +29,10 @@ type cluster struct {
 	created int
 }
 
+func runOwn(ctx context.Context, s *store.MemoryStore) {
+	Run(ctx, s, func(store.ReadTx, string) (string, []*api.ServiceSpec) { return "", nil })
+}
+
 func runSwarmKit(ctx context.Context, s *store.MemoryStore) {
 	theirs := scheduler.New(s)
 	context.AfterFunc(ctx, theirs.Stop)
@@ -196,7 +200,7 @@ func TestSameAsSwarmKit(t *testing.T) {
 			c.expect("abbcd")
 		},
 	} {
-		t.Run(name, func(t *testing.T) { simulate(t, Run, test) })
+		t.Run(name, func(t *testing.T) { simulate(t, runOwn, test) })
 		t.Run(name+" in SwarmKit", func(t *testing.T) { simulate(t, runSwarmKit, test) })
 	}
 }
@@ -240,6 +244,6 @@ func TestBeyondSwarmKit(t *testing.T) {
 			c.expect("")
 		},
 	} {
-		t.Run(name, func(t *testing.T) { simulate(t, Run, test) })
+		t.Run(name, func(t *testing.T) { simulate(t, runOwn, test) })
 	}
 }

@@ -33,11 +33,11 @@ const (
 
 // Run places tasks until ctx is done. A pass follows at once when a change calls for one. Then Run rests for as
 // long as the pass took, so that the changes of a burst, or the tasks that fit nowhere, cannot take all the time.
-func Run(ctx context.Context, s *store.MemoryStore) {
+func Run(ctx context.Context, s *store.MemoryStore, origin Origin) {
 	changes, cancel := storewatch.Watch(s.WatchQueue(), state.EventCommit{},
 		api.EventCreateTask{}, api.EventUpdateTask{}, api.EventDeleteTask{}, api.EventCreateNode{}, api.EventUpdateNode{}, api.EventDeleteNode{})
 	defer cancel()
-	p := placer{s, newUsage()}
+	p := placer{s, origin, newUsage()}
 	s.View(func(tx store.ReadTx) {
 		for t := range storepeek.EachTask(tx) {
 			p.set(t.ID, t)
@@ -71,7 +71,8 @@ func Run(ctx context.Context, s *store.MemoryStore) {
 }
 
 type placer struct {
-	store *store.MemoryStore
+	store  *store.MemoryStore
+	origin Origin
 	*usage
 }
 
@@ -109,7 +110,7 @@ func (p placer) decide() (changed []*api.Task) {
 		}
 	}
 	p.store.View(func(tx store.ReadTx) {
-		c := newChooser(tx, p.usage)
+		c := newChooser(tx, p.usage, p.origin)
 		for _, old := range append(ordinary, standIns...) {
 			t := *old
 			place(&t, c)

@@ -30,7 +30,7 @@ func TestUpdateKeepsTheSpread(t *testing.T) {
 		{"a free node comes before the old task's", twoNodes, "a", []uint64{1}, "b"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			simulate(t, Run, func(c *cluster) {
+			simulate(t, runOwn, func(c *cluster) {
 				inSlot := func(n uint64) option { return func(t *api.Task) { t.Slot = n } }
 				var old []string
 				for i, node := range tc.before {

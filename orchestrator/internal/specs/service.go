@@ -10,13 +10,13 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/api/defaults"
-	"github.com/moby/swarmkit/v2/manager/constraint"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 
 	"satld/internal/model/restart"
 	"satld/internal/model/revision"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/traits"
+	"satld/orchestrator/internal/placement"
 	"satld/swarmspec"
 )
 
@@ -59,14 +59,7 @@ func WantsCanaries(spec *api.ServiceSpec) bool {
 }
 
 // Allows reports whether the constraints of a placement, which may be nil, allow a node.
-func Allows(p *api.Placement, n *api.Node) bool {
-	if p == nil || len(p.Constraints) == 0 {
-		return true
-	}
-	// The API refuses constraints that cannot be parsed.
-	constraints, err := constraint.Parse(p.Constraints)
-	return err != nil || constraint.NodeMatches(constraints, n)
-}
+func Allows(p *api.Placement, n *api.Node) bool { return placement.Allows(p, n) }
 
 // SameImage reports whether two specs run the same image.
 func SameImage(a, b *api.TaskSpec) bool {

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"fmt"
+
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/api/satl"
+	"satld/internal/model/hostgroup"
+	"satld/internal/store/storepeek"
+	"satld/internal/util/fault"
+)
+
+// readApart returns a note if a service runs on another node than the first of its peers in the host's network, or nil.
+// A service with constraints is where its user wants it.
+func (in Input) readApart(tx store.ReadTx) *satl.Note {
+	own := onlyNode(in.Tasks)
+	if own == "" || len(in.Nodes) < 2 || hostgroup.Constrained(&in.Service.Spec) {
+		return nil
+	}
+	for _, peer := range hostgroup.Peers(tx, in.Service) {
+		theirs := onlyNode(storepeek.TasksOf(tx, peer.ID))
+		if theirs == "" {
+			continue
+		}
+		pinned := hostgroup.Pinned(&in.Service.Spec)
+		if theirs == own || pinned && !hostgroup.Pinned(&peer.Spec) { // then the peer should follow
+			return nil
+		}
+		advice := fmt.Sprintf("`satl service update --force %s` moves it there, if it fits.", in.Service.Spec.Annotations.Name)
+		if pinned {
+			advice = "Move the data of one of them to the other's node, as with `satl volume move`."
+		}
+		return &satl.Note{Kind: satl.RunsApart, Advice: advice, Text: fault.Line(fmt.Sprintf(
+			"it runs on node %s, so it does not reach %s on localhost, which runs on node %s", in.Host(own), peer.Spec.Annotations.Name, in.Host(theirs)))}
+	}
+	return nil
+}
+
+// onlyNode returns the node of the tasks that run and should stay, or "" if there is none or several.
+func onlyNode(tasks []*api.Task) (id string) {
+	for _, t := range tasks {
+		if t.Status.State != api.TaskStateRunning || t.DesiredState != api.TaskStateRunning {
+			continue
+		}
+		if id != "" && id != t.NodeID {
+			return ""
+		}
+		id = t.NodeID
+	}
+	return id
+}
