@@ -51,11 +51,12 @@ type Input struct {
 	IgnoredLabels []string          // warnings about misspelled ones
 	Undone        uint64            // see undoneRevision
 
-	neighbours neighbours   // see readNeighbours
-	apart      *satl.Note   // see readApart
-	recent     recentDeploy // see readRecentDeploy
-	hidden     bool         // see hiddenFromPeers
-	local      bool         // made from this node's containers, which lack most of the spec
+	neighbours  neighbours   // see readNeighbours
+	apart       *satl.Note   // see readApart
+	awaitedPeer string       // see readAwaitedPeer
+	recent      recentDeploy // see readRecentDeploy
+	hidden      bool         // see hiddenFromPeers
+	local       bool         // made from this node's containers, which lack most of the spec
 }
 
 // Record is the record of a failed deploy.

@@ -115,7 +115,8 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 			in := Input{ServiceView: view, Now: now, Selected: len(ids) > 0, Silent: silent}
 			in.Jobs, in.Needs = in.awaitedJobs(tx), needs(tx, svc)
 			in.hidden = in.hiddenFromPeers(storepeek.EachService(tx))
-			in.neighbours, in.apart = in.readNeighbours(tx), in.readApart(tx)
+			in.neighbours = in.readNeighbours(tx)
+			in.apart, in.awaitedPeer = in.readApart(tx), in.readAwaitedPeer(tx)
 			in.Undone, in.recent = undoneRevision(tx, svc), in.readRecentDeploy(tx)
 			in.Required, in.IgnoredLabels = requiredBy(tx, svc), x.ignoredLabels(svc)
 			in.lookAtOthers(tx, coming)

@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
+	"satld/cluster/objects"
 	"satld/internal/model/hostgroup"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
@@ -26,8 +27,8 @@ func (in Input) readApart(tx store.ReadTx) *satl.Note {
 		if theirs == "" {
 			continue
 		}
-		pinned := hostgroup.Pinned(&in.Service.Spec)
-		if theirs == own || pinned && !hostgroup.Pinned(&peer.Spec) { // then the peer should follow
+		pinned := hostgroup.Pinned(tx, in.Service)
+		if theirs == own || pinned && !hostgroup.Pinned(tx, peer) { // then the peer should follow
 			return nil
 		}
 		advice := fmt.Sprintf("`satl service update --force %s` moves it there, if it fits.", in.Service.Spec.Annotations.Name)
@@ -38,6 +39,16 @@ func (in Input) readApart(tx store.ReadTx) *satl.Note {
 			"it runs on node %s, so it does not reach %s on localhost, which runs on node %s", in.Host(own), peer.Spec.Annotations.Name, in.Host(theirs)))}
 	}
 	return nil
+}
+
+// readAwaitedPeer returns why a service waits for the node of a peer in the host's network, or "".
+func (in Input) readAwaitedPeer(tx store.ReadTx) string {
+	n, peer := hostgroup.Awaited(tx, in.Service, func(n *api.Node) bool { return whyUnavailable(n) == "" })
+	if n == nil {
+		return ""
+	}
+	return fault.Line(fmt.Sprintf("it shares the host's network with %s on node %s, which %s",
+		peer.Spec.Annotations.Name, objects.HostName(n), whyUnavailable(n)))
 }
 
 // onlyNode returns the node of the tasks that run and should stay, or "" if there is none or several.

@@ -40,6 +40,9 @@ func (in Input) placementProblem(t *api.Task) *satl.Problem {
 	case holder != nil && whyUnavailable(holder) != "":
 		p.Cause = fault.Line(fmt.Sprintf("%s is on node %s, which %s", orchestrator.DataName(data.Name), objects.HostName(holder), whyUnavailable(holder)))
 		p.Advice = awaitsData
+	case in.awaitedPeer != "":
+		p.Cause = in.awaitedPeer
+		p.Advice = "It starts by itself when that node is back, or the other service has moved. A placement constraint lets it run apart."
 	case refusals.Has(taskstate.NoResources):
 		p.Cause, p.Evidence = "no node has room for what it reserves", []string{status}
 		if r := t.Spec.Resources; r != nil && r.Reservations != nil {

@@ -7,12 +7,14 @@
 package hostgroup
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/facts"
+	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
@@ -54,7 +56,7 @@ func Peers(tx store.ReadTx, s *api.Service) (peers []*api.Service) {
 	for _, other := range slices.SortedFunc(storepeek.EachService(tx), records.OldestFirst) {
 		switch {
 		case !IsPeer(tx, &other.Spec, s.Spec.Annotations.Name, project):
-		case Pinned(&other.Spec):
+		case Pinned(tx, other):
 			peers = append(peers, other)
 		default:
 			free = append(free, other)
@@ -64,8 +66,41 @@ func Peers(tx store.ReadTx, s *api.Service) (peers []*api.Service) {
 }
 
 // Pinned reports whether the constraints or the data of a service may keep it from following its peers.
-func Pinned(spec *api.ServiceSpec) bool {
-	return Constrained(spec) || len(traits.OfService(spec).Data) > 0
+func Pinned(tx store.ReadTx, s *api.Service) bool {
+	return Constrained(&s.Spec) || traits.OfService(&s.Spec, storepeek.TasksOf(tx, s.ID)...).Pinned()
+}
+
+// Awaited returns the node for which a service waits, and the Pinned peer that is there, or nil. That node takes no
+// tasks now. On another one, the service would lack its peer even after the node has returned.
+// A service with constraints does not wait, and neither does one that ran apart from that peer.
+func Awaited(tx store.ReadTx, s *api.Service, takesTasks func(*api.Node) bool) (*api.Node, *api.Service) {
+	if Constrained(&s.Spec) {
+		return nil, nil
+	}
+	for _, peer := range Peers(tx, s) {
+		if isStopped(peer) || !Pinned(tx, peer) {
+			continue
+		}
+		n, own := storepeek.Node(tx, lastNode(tx, peer)), lastNode(tx, s)
+		if n != nil && !takesTasks(n) && (own == "" || own == n.ID) {
+			return n, peer
+		}
+	}
+	return nil, nil
+}
+
+// lastNode returns the ID of the node of a service's newest task that has one, or has data on one, or "".
+func lastNode(tx store.ReadTx, s *api.Service) string {
+	for _, t := range slices.Backward(slices.SortedFunc(storepeek.EachTaskOf(tx, s.ID), records.OldestFirst)) {
+		if id := cmp.Or(t.NodeID, taskstate.Of(t).Volume.NodeID); id != "" {
+			return id
+		}
+	}
+	return ""
+}
+
+func isStopped(s *api.Service) bool {
+	return s.Spec.GetReplicated() == nil || s.Spec.GetReplicated().Replicas == 0
 }
 
 // Constrained reports whether the user has chosen the nodes of a service.

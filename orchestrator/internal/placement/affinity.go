@@ -22,9 +22,16 @@ import (
 type Origin func(tx store.ReadTx, stack string) (nodeID string, coming []*api.ServiceSpec)
 
 // narrow returns the nodes on which a task without a node can do its work. It takes the first choice that
-// has room, if need be that of the task's predecessor. Without one it returns all, so no task waits for a choice.
+// has room, if need be that of the task's predecessor. Without one it returns all, so a task waits only for hostgroup.Awaited.
 func (c *chooser) narrow(t *api.Task, nodes []*api.Node) []*api.Node {
-	choices := c.withPeers(t, nodes)
+	var choices [][]*api.Node
+	if s := storepeek.Service(c.tx, t.ServiceID); s != nil && len(nodes) > 1 {
+		if n, _ := hostgroup.Awaited(c.tx, s, takesTasks); n != nil && Allows(t.Spec.Placement, n) {
+			c.spec = trial{}
+			return []*api.Node{n}
+		}
+		choices = c.withPeers(s, nodes)
+	}
 	if addrs := portaddr.Singles(hostPorts(t)...); len(addrs) > 0 {
 		choices = append(choices, c.withAddresses(t, addrs, nodes))
 	}
@@ -61,12 +68,8 @@ func (c *chooser) withAddresses(t *api.Task, addrs []netip.Addr, nodes []*api.No
 }
 
 // withPeers returns the choices for a member of a hostgroup, the best first: the nodes of its peers, and then those
-// that their constraints allow. Among these it prefers the node of the deploy, which has the project's files.
-func (c *chooser) withPeers(t *api.Task, nodes []*api.Node) (choices [][]*api.Node) {
-	s := storepeek.Service(c.tx, t.ServiceID)
-	if s == nil || len(nodes) < 2 {
-		return nil
-	}
+// that their constraints allow. Among these it prefers the node of the deploy, which has the project's files, if that is Sound.
+func (c *chooser) withPeers(s *api.Service, nodes []*api.Node) (choices [][]*api.Node) {
 	project := hostgroup.Project(c.tx, &s.Spec)
 	if project == "" {
 		return nil
@@ -90,7 +93,8 @@ func (c *chooser) withPeers(t *api.Task, nodes []*api.Node) (choices [][]*api.No
 	allowed := slices.DeleteFunc(slices.Clone(nodes), func(n *api.Node) bool {
 		return slices.ContainsFunc(specs, func(spec *api.ServiceSpec) bool { return !Allows(spec.Task.Placement, n) })
 	})
-	return append(choices, withID(allowed, origin), allowed)
+	sound := slices.DeleteFunc(slices.Clone(allowed), func(n *api.Node) bool { return !Sound(n) })
+	return append(choices, withID(sound, origin), allowed)
 }
 
 // nodeOf returns the node that the newest task of a service has, or will get because of its data, or "".

@@ -103,29 +103,54 @@ func TestHostGroups(t *testing.T) {
 	besideD := func(changes ...change) func(*cluster) {
 		return func(c *cluster) { c.peer(onHost("db", changes...), "d") }
 	}
+	drained := func(arrange func(*cluster)) func(*cluster) {
+		return func(c *cluster) {
+			arrange(c)
+			c.changeNode("d", func(n *api.Node) { n.Spec.Availability = api.NodeAvailabilityDrain })
+		}
+	}
+	ranOn := func(node string) func(*cluster) {
+		return func(c *cluster) { besideD(hasData)(c); c.add(1, on(node), stopping, failed) }
+	}
+	stopped := func(s *api.ServiceSpec) { s.GetReplicated().Replicas = 0 }
+	hasConfig := func(s *api.ServiceSpec) {
+		s.Task.Runtime = &api.TaskSpec_Container{Container: &api.ContainerSpec{Mounts: []api.Mount{{Source: "/srv/db.conf", Target: "/db.conf", ReadOnly: true}}}}
+	}
+	withdrawOrigin := func(c *cluster) {
+		c.changeNode("c", func(n *api.Node) { n.Spec.Annotations.Labels[swarmspec.ReadyLabel] = "false" })
+	}
 	// Without a rule, a task goes to node a. The deploy has come through node c.
 	for name, test := range map[string]struct {
 		own     []change
 		arrange func(*cluster)
 		coming  *api.ServiceSpec
 		task    []option
-		want    string
+		want    string // "" if it waits for node d
 	}{
-		"it follows a peer":        {arrange: besideD(), want: "d"},
-		"so does a job":            {own: []change{job}, arrange: besideD(), want: "d"},
-		"data before age":          {arrange: func(c *cluster) { c.peer(onHost("cache"), "b"); besideD(hasData)(c) }, want: "d"},
-		"the first member":         {coming: onHost("db"), want: "c"},
-		"a later one's constraint": {coming: onHost("db", pinnedTo("b")), want: "b"},
-		"its own constraint":       {arrange: besideD(), task: []option{where("node.id==b")}, want: "b"},
-		"no room beside the peer":  {arrange: func(c *cluster) { c.peer(onHost("db"), "d", reserves(3)) }, task: []option{reserves(3)}, want: "c"},
-		"the peer has its port":    {arrange: func(c *cluster) { c.peer(onHost("db"), "d", port) }, task: []option{port}, want: "c"},
-		"alone in its project":     {coming: onHost("web"), want: "a"},
-		"several replicas":         {own: []change{replicated}, arrange: besideD(), want: "a"},
-		"a replicated neighbour":   {arrange: besideD(replicated), want: "a"},
-		"a global neighbour":       {arrange: besideD(global), want: "a"},
-		"another project":          {arrange: besideD(func(s *api.ServiceSpec) { s.Annotations.Labels[swarmspec.LabelStack] = "blog" }), want: "a"},
-		"a stack":                  {arrange: besideD(func(s *api.ServiceSpec) { delete(s.Annotations.Labels, facts.Label) }), want: "a"},
-		"another network":          {arrange: besideD(func(s *api.ServiceSpec) { s.Task.Networks = nil }), want: "a"},
+		"it follows a peer":          {arrange: besideD(), want: "d"},
+		"so does a job":              {own: []change{job}, arrange: besideD(), want: "d"},
+		"data before age":            {arrange: func(c *cluster) { c.peer(onHost("cache"), "b"); besideD(hasData)(c) }, want: "d"},
+		"the first member":           {coming: onHost("db"), want: "c"},
+		"a later one's constraint":   {coming: onHost("db", pinnedTo("b")), want: "b"},
+		"its own constraint":         {arrange: besideD(), task: []option{where("node.id==b")}, want: "b"},
+		"no room beside the peer":    {arrange: func(c *cluster) { c.peer(onHost("db"), "d", reserves(3)) }, task: []option{reserves(3)}, want: "c"},
+		"the peer has its port":      {arrange: func(c *cluster) { c.peer(onHost("db"), "d", port) }, task: []option{port}, want: "c"},
+		"it waits for a peer's data": {arrange: drained(ranOn("d"))},
+		"and for its constraint":     {arrange: drained(besideD(pinnedTo("d")))},
+		"not for a free peer":        {arrange: drained(besideD()), want: "c"},
+		"not for a config file":      {arrange: drained(besideD(hasConfig)), want: "c"},
+		"not for a stopped peer":     {arrange: drained(besideD(hasData, stopped)), want: "c"},
+		"not if it ran apart":        {arrange: drained(ranOn("b")), want: "c"},
+		"not with a constraint":      {own: []change{func(s *api.ServiceSpec) { s.Task.Placement.Constraints = []string{"node.id!=a"} }}, arrange: drained(ranOn("d")), want: "c"},
+		"not with data elsewhere":    {arrange: drained(besideD(hasData)), task: []option{where("node.id==b")}, want: "b"},
+		"a withdrawn origin":         {arrange: withdrawOrigin, coming: onHost("db"), want: "a"},
+		"alone in its project":       {coming: onHost("web"), want: "a"},
+		"several replicas":           {own: []change{replicated}, arrange: besideD(), want: "a"},
+		"a replicated neighbour":     {arrange: besideD(replicated), want: "a"},
+		"a global neighbour":         {arrange: besideD(global), want: "a"},
+		"another project":            {arrange: besideD(func(s *api.ServiceSpec) { s.Annotations.Labels[swarmspec.LabelStack] = "blog" }), want: "a"},
+		"a stack":                    {arrange: besideD(func(s *api.ServiceSpec) { delete(s.Annotations.Labels, facts.Label) }), want: "a"},
+		"another network":            {arrange: besideD(func(s *api.ServiceSpec) { s.Task.Networks = nil }), want: "a"},
 	} {
 		run := func(ctx context.Context, s *store.MemoryStore) {
 			Run(ctx, s, func(store.ReadTx, string) (string, []*api.ServiceSpec) {
@@ -144,7 +169,11 @@ func TestHostGroups(t *testing.T) {
 					test.arrange(c)
 				}
 				c.add(1, test.task...)
-				c.expect(test.want)
+				if test.want == "" {
+					c.expect("", "no suitable node (1 node not available for new tasks)")
+					c.changeNode("d", func(n *api.Node) { n.Spec.Availability = api.NodeAvailabilityActive })
+				}
+				c.expect(cmp.Or(test.want, "d"))
 			})
 		})
 	}

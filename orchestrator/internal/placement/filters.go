@@ -40,6 +40,8 @@ func (f *readyFilter) Check(n *scheduler.NodeInfo) bool {
 	return f.ReadyFilter.Check(n) && !swarmspec.ShutsDown(n.Node)
 }
 
+func takesTasks(n *api.Node) bool { return new(readyFilter).Check(&scheduler.NodeInfo{Node: n}) }
+
 // portFilter replaces the check of SwarmKit's filter, which reads a private field of NodeInfo.
 type portFilter struct {
 	scheduler.HostPortFilter

@@ -69,3 +69,39 @@ func TestProjectInTheHostsNetwork(t *testing.T) {
 	}
 	awaitTogether(second)
 }
+
+const hostProjectWithData = `x-local: &local {image: app:1, network_mode: host, restart: always, stop_grace_period: 2s}
+services:
+  db: {<<: *local, command: [/app, -addr, "127.0.0.1:5432"], volumes: ["data:/data"]}
+  web: {<<: *local, command: [/app, -addr, ":2283"]}
+volumes: {data: {}}
+`
+
+// A web server that left its database's node during a reboot would never reach the database again.
+func TestProjectInTheHostsNetworkWaitsForItsData(t *testing.T) {
+	harness.Parallel(t)
+	s := harness.NewSite(t, 2)
+	s.Join(1, "worker")
+	d := s.Nodes[0]
+	home := harness.Node(t, d)
+	awaitBoth := func() {
+		t.Helper()
+		for _, name := range []string{"photos_db", "photos_web"} {
+			harness.Eventually(t, time.Minute, name+" runs beside the data", func() bool {
+				tasks := d.Running(name)
+				return len(tasks) == 1 && tasks[0].NodeID == home
+			})
+		}
+	}
+	file := filepath.Join(d.Dir, "compose.yaml")
+	harness.WriteFile(t, file, hostProjectWithData)
+	d.ExpectSatl(0, "", "compose -p photos -f "+file+" up -d")
+	awaitBoth()
+	d.Docker("node", "update", "--label-add", "satl.drain.deadline=0s", "--availability", "drain", home)
+	harness.Eventually(t, time.Minute, "the status says what the web server waits for", func() bool {
+		out, _ := d.Satl("status", "photos_web")
+		return strings.Contains(out, "it shares the host's network with photos_db")
+	})
+	d.Docker("node", "update", "--availability", "active", home)
+	awaitBoth()
+}
