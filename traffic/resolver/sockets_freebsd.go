@@ -7,8 +7,10 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"strconv"
 
 	"satld/internal/host/bsdsys"
+	"satld/internal/host/jailhelper"
 	"satld/traffic/dns"
 )
 
@@ -30,7 +32,7 @@ func openInside(ctx context.Context, c Container, self []string) (s sockets, err
 	if err != nil {
 		return nil, err
 	}
-	s, err = runInJail(ctx, self, jid)
+	s, err = jailhelper.Run(ctx, self, strconv.Itoa(jid))
 	if _, resetErr := bsdsys.AllowChildren(c.ID, 0); resetErr != nil {
 		s.close()
 		return nil, errors.Join(err, resetErr)
