@@ -97,9 +97,12 @@ func (b *bridges) Ensure(ctx context.Context, n Network) (Network, error) {
 	n.Subnet = n.Subnet.Masked()
 	old, known := b.Get(n.ID)
 	var err error
-	if known {
+	switch {
+	case known:
 		n, err = old.update(n)
-	} else {
+	case n.OnLAN():
+		n, err = b.completeLAN(ctx, n)
+	default:
 		n, err = b.complete(ctx, n)
 	}
 	n.Gateway6 = n.gateway6()
@@ -108,6 +111,9 @@ func (b *bridges) Ensure(ctx context.Context, n Network) (Network, error) {
 	}
 	if err != nil {
 		return Network{}, err
+	}
+	if n.OnLAN() {
+		return n, b.links.checkParent(ctx, n)
 	}
 	if err := b.links.ensureBridge(ctx, n); err != nil {
 		return Network{}, fmt.Errorf("create bridge %s of network %s: %w", n.Bridge, n.Name, err)
@@ -214,6 +220,9 @@ func (b *bridges) Remove(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
+	if n.OnLAN() {
+		return b.forget(id)
+	}
 	for _, link := range []string{b.mark.tunnel(id), n.Bridge} {
 		if err := b.links.deleteLink(ctx, link); err != nil {
 			return errors.Join(fmt.Errorf("delete %s of network %s: %w", link, n.Name, err), b.record(n))
@@ -247,7 +256,7 @@ func (b *bridges) destroy(ctx context.Context) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var errs []error
-	for _, n := range b.List() {
+	for _, n := range Bridged(b.List()) {
 		errs = append(errs, b.links.deleteLink(ctx, n.Bridge))
 	}
 	left, err := b.links.owned(ctx)

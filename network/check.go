@@ -79,6 +79,10 @@ func (m *Manager) check(ctx context.Context, cfg Config, s *state, err error) Re
 		r.Findings = append(r.Findings, addressTopic.Failure(nameTaken(cfg.Name), ""))
 	}
 	r.Findings = append(r.Findings, m.links.findings(ctx, l.networks, ours)...)
+	r.Findings = append(r.Findings, parentFindings(ctx, m.links, s.networks())...)
+	if jails, ok := m.links.(*ifconfigLinks); ok && !slices.ContainsFunc(s.networks(), Network.OnLAN) {
+		r.Findings = append(r.Findings, jails.bridgeNote(ctx)...)
+	}
 	r.Subnets = []netip.Prefix{ownSubnet(l.Network)}
 	if r.Networks = l.networks; len(l.networks) == 0 {
 		r.Networks = []Network{{ID: DefaultID, Bridge: cfg.Name, Subnet: r.Subnets[0]}}
@@ -135,7 +139,8 @@ func nameTaken(bridge string) string {
 
 // Warnings describes settings of the host that keep containers from reaching others or from being reached.
 func (m *Manager) Warnings(ctx context.Context) []string {
-	return finding.Warnings(m.links.findings(ctx, m.List(), true)...)
+	all := m.List()
+	return finding.Warnings(append(m.links.findings(ctx, Bridged(all), true), parentFindings(ctx, m.links, all)...)...)
 }
 
 // forwarding returns the finding for a sysctl that makes the host forward, given the result of reading it.

@@ -115,7 +115,7 @@ func (c Claims) Excess(networkID string, now time.Time) []netip.Addr {
 // or else a spare one. Containers have precedence, so it adds none if less than an eighth would be left.
 func (c Claims) AddVIP(n Network, serviceID string, held func(netip.Addr) bool, now time.Time) {
 	first, last := n.room()
-	spare := c.Spare(n.ID, now)
+	spare := slices.DeleteFunc(c.Spare(n.ID, now), func(a netip.Addr) bool { return held(a) || n.reserved(a) })
 	free, reserve := len(spare), max(2, int(last-first)/8)
 	var addr netip.Addr
 	for i := last; i >= first && (free <= reserve || !addr.IsValid()); i-- {

@@ -103,6 +103,9 @@ func (s *state) claim(a Attachment, p Place, now time.Time) {
 }
 
 func (s *state) claimable(p Place) bool {
+	if s.Networks[p.NetworkID].OnLAN() {
+		return false
+	}
 	if s.Networks[p.NetworkID].VNI != 0 {
 		return p.Owner.ContainerID != ""
 	}

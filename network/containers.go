@@ -63,21 +63,15 @@ func (c *containers) lease(ctx context.Context, containerID string, places []Pla
 	for _, p := range places {
 		if !slices.ContainsFunc(had, func(a Attachment) bool { return a.NetworkID == p.NetworkID }) {
 			joined = append(joined, p.NetworkID)
-			addr := c.file.get().kept(p.NetworkID, p.Owner)
-			if c.file.get().Networks[p.NetworkID].VNI != 0 {
-				// The cluster assigns the address of a removed container again, even if its jail is still dying.
-				addr = p.Addr
-			}
-			if err := c.vacate(ctx, addr, false); err != nil {
+			if err := c.prepare(ctx, p); err != nil {
 				return nil, nil, false, err
-			}
-			// A task can do without its kept address. For an assigned one it waits longer, below.
-			if p.Owner.ServiceID != "" && addr.IsValid() && !p.Addr.IsValid() {
-				c.awaitDetach(ctx, addr)
 			}
 		}
 	}
 	for begun := time.Now(); ; {
+		if err := c.vacateWanted(ctx, places, joined); err != nil {
+			return nil, nil, false, err
+		}
 		var wait time.Duration
 		claims := c.file.get().Claims
 		err := c.file.change(func(s *state) (err error) {
@@ -96,6 +90,37 @@ func (c *containers) lease(ctx context.Context, containerID string, places []Pla
 			return nil, nil, false, fmt.Errorf("wait for an address to be free again: %w", ctx.Err())
 		}
 	}
+}
+
+// prepare makes way for a container that joins a network.
+func (c *containers) prepare(ctx context.Context, p Place) error {
+	if p.Addr.IsValid() {
+		return c.checkUnused(ctx, p)
+	}
+	kept := c.file.get().kept(p.NetworkID, p.Owner)
+	if err := c.vacate(ctx, kept, false); err != nil {
+		return err
+	}
+	// A task can do without its kept address. For an assigned one it waits longer, in lease.
+	if p.Owner.ServiceID != "" && kept.IsValid() {
+		c.awaitDetach(ctx, kept)
+	}
+	return nil
+}
+
+// vacateWanted frees the addresses that a container must have in the networks that it joins, if a dying jail holds them.
+func (c *containers) vacateWanted(ctx context.Context, places []Place, joined []string) error {
+	for _, p := range places {
+		if !slices.Contains(joined, p.NetworkID) {
+			continue
+		}
+		for _, addr := range []netip.Addr{p.Addr, p.Addr6, c.file.get().macHolder(p.NetworkID, p.MAC)} {
+			if err := c.vacate(ctx, addr, false); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // awaitDetach gives a task's predecessor a moment to release an address: its end is reported first.
@@ -181,6 +206,7 @@ func (c *containers) Attach(ctx context.Context, containerID string, places []Pl
 		}
 		return "", nil, err
 	}
+	c.announceOnLANs(containerID, wires)
 	return netns, slices.Clone(at), nil
 }
 
@@ -244,6 +270,7 @@ func (c *containers) Detach(ctx context.Context, containerID string) error {
 }
 
 func (c *containers) detach(ctx context.Context, containerID string, patience time.Duration) error {
+	c.CloseIdle(containerID)
 	at := c.Attachments(containerID)
 	wires := make([]wire, 0, len(at))
 	for _, a := range at {

@@ -55,7 +55,7 @@ type layout struct {
 
 // survey reads the host's networks and selects the pools. It changes nothing.
 func survey(ctx context.Context, cfg Config, host links, s *state) (l layout, err error) {
-	l = layout{Pools: Pools{Overlay: cfg.OverlayPool}, overlayChosen: cfg.OverlayPool.IsValid(), networks: s.networks()}
+	l = layout{Pools: Pools{Overlay: cfg.OverlayPool}, overlayChosen: cfg.OverlayPool.IsValid(), networks: Bridged(s.networks())}
 	if l.used, err = host.used(ctx); err != nil {
 		return l, fmt.Errorf("read the host's routes: %w", err)
 	}

@@ -15,6 +15,9 @@ import (
 // links changes the host's interfaces, on Linux or
 // FreeBSD. All methods are idempotent and change only what has our mark.
 type links interface {
+	lan
+	socketSource
+
 	// boot returns an ID that changes with each start of the machine.
 	boot(ctx context.Context) (string, error)
 	// prepare configures the host to route for containers.
@@ -79,10 +82,10 @@ type links interface {
 // wire is an attachment with what is needed to create its link.
 type wire struct {
 	Attachment
-	Bridge   string
-	Default  bool // has the default route
-	Default6 bool // has that of IPv6
-	MTU      int  // in bytes; 0 selects the system's default
+	Bridge   string // on a LAN, the parent
+	Default  bool   // has the default route
+	Default6 bool   // has that of IPv6
+	MTU      int    // in bytes; 0 selects the system's default
 	// Isolated links of a bridge cannot reach each other.
 	Isolated bool
 }

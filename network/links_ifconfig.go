@@ -23,6 +23,8 @@ import (
 // path.
 type ifconfigLinks struct {
 	*ifconfig
+	*jailSockets
+	lanFrames
 	mark   mark
 	maker  *interfaceMaker
 	tables *tunnelTables
@@ -36,8 +38,9 @@ func newIfconfigLinks(m mark, j journal, run command.Runner, kernel bsdsys.Kerne
 	c := &ifconfig{run: timeout.Runner(run), kernel: kernel}
 	return &ifconfigLinks{
 		ifconfig: c, mark: m,
-		maker:  &interfaceMaker{ifconfig: c, mark: m, journal: j},
-		tables: &tunnelTables{ifconfig: c, mark: m, setFrame: set, last: make(map[string]map[string]netip.Addr), proxies: make(map[string]proxies)},
+		jailSockets: &jailSockets{jails: kernel, spare: make(map[string]map[int][]int)},
+		maker:       &interfaceMaker{ifconfig: c, mark: m, journal: j},
+		tables:      &tunnelTables{ifconfig: c, mark: m, setFrame: set, last: make(map[string]map[string]netip.Addr), proxies: make(map[string]proxies)},
 	}
 }
 

@@ -31,6 +31,7 @@ import (
 // a second request. If the daemon dies in between, the group is enough to
 // recognise the link.
 type netlinkLinks struct {
+	lanFrames
 	mark mark
 	dir  string // holds the namespaces' names
 	// host is the namespace in which the daemon started. Only the garbage collector closes it: work that a
@@ -188,6 +189,9 @@ func (l *netlinkLinks) settle(ns *os.File, containerID string, wires []wire) err
 		return err
 	}
 	for _, w := range wires {
+		if w.LAN {
+			continue
+		}
 		if err := errors.Join(syncLink(l.mark.veth(containerID, w.Interface)), syncLink(w.Bridge)); err != nil {
 			return err
 		}
@@ -195,8 +199,15 @@ func (l *netlinkLinks) settle(ns *os.File, containerID string, wires []wire) err
 	return nil
 }
 
-// connect creates a veth pair, or what is missing of it.
+// connect creates a container's link, or what is missing of it.
 func (l *netlinkLinks) connect(ctx context.Context, inside *netlink.Handle, nsFd int, containerID string, w wire) error {
+	if w.LAN {
+		eth, err := l.ensureMacvlan(inside, nsFd, w)
+		if err != nil {
+			return err
+		}
+		return configureInside(inside, eth, w)
+	}
 	bridge, err := l.host.LinkByName(w.Bridge)
 	if err != nil {
 		return fmt.Errorf("find bridge %s: %w", w.Bridge, err)
@@ -251,6 +262,11 @@ func (l *netlinkLinks) connect(ctx context.Context, inside *netlink.Handle, nsFd
 	} else {
 		return err
 	}
+	return configureInside(inside, eth, w)
+}
+
+// configureInside gives a container's interface its IPv4 addresses and default route.
+func configureInside(inside *netlink.Handle, eth netlink.Link, w wire) error {
 	if err := setAddr(inside, eth, w.Addr); err != nil {
 		return err
 	}
@@ -288,7 +304,7 @@ func (l *netlinkLinks) hairpin(port netlink.Link) error {
 func (l *netlinkLinks) detach(ctx context.Context, containerID string, wires []wire, _ time.Duration) error {
 	var errs []error
 	for _, w := range wires {
-		errs = append(errs, l.deleteLink(ctx, l.mark.veth(containerID, w.Interface)))
+		errs = append(errs, l.unplug(ctx, containerID, w))
 	}
 	if len(wires) == 0 && isNetns(l.netns(containerID)) {
 		// Without a lease, look for links with the container's mark. Without a name, the
@@ -306,6 +322,9 @@ func (l *netlinkLinks) detach(ctx context.Context, containerID string, wires []w
 }
 
 func (l *netlinkLinks) unplug(ctx context.Context, containerID string, w wire) error {
+	if w.LAN {
+		return l.deleteMacvlan(containerID, w)
+	}
 	return l.deleteLink(ctx, l.mark.veth(containerID, w.Interface))
 }
 

@@ -36,6 +36,8 @@ type Config struct {
 	Teardown bool
 	// PoolCommand returns the shell command that configures a network pool, or "". Check uses it. It may be nil.
 	PoolCommand func(netip.Prefix) string
+	// JailHelper is the command line of dnssockets.JailMain, without arguments. DialInside needs it on FreeBSD.
+	JailHelper []string
 
 	// Tests replace the rest.
 	netnsDir string // "" selects defaultNetnsDir
@@ -93,6 +95,9 @@ func newManager(cfg *Config) (m *Manager, err error) {
 		if m.links, err = newLinks(m.mark, cmp.Or(cfg.netnsDir, defaultNetnsDir), m.file); err != nil {
 			return nil, fmt.Errorf("open networks: %w", err)
 		}
+	}
+	if jails, ok := m.links.(*ifconfigLinks); ok {
+		jails.self = cfg.JailHelper
 	}
 	return m, nil
 }
@@ -195,7 +200,7 @@ func (m *Manager) Repair(ctx context.Context) (done []Repaired, err error) {
 	for id := range s.Leases {
 		wires[id], _ = s.wires(id) // none if its network is being removed
 	}
-	faults, err := m.links.faults(ctx, s.networks(), wires)
+	faults, err := m.links.faults(ctx, Bridged(s.networks()), wires)
 	if err != nil {
 		return nil, fmt.Errorf("audit networks: %w", err)
 	}

@@ -40,6 +40,8 @@ type fakeLinks struct {
 	resizeErr error
 	answers   map[string][]netip.Addr // by network ID
 	dying     map[string]bool         // by container ID
+	machines  []netip.Addr            // on the LAN
+	announced []netip.Addr
 }
 
 func newFakeLinks() *fakeLinks {
@@ -136,6 +138,7 @@ func (f *fakeLinks) answer(_ context.Context, n Network, addrs []netip.Addr) err
 func (f *fakeLinks) vacate(_ context.Context, id string, _ wire, _ bool) (bool, error) {
 	return f.dying[id], nil
 }
+func (f *fakeLinks) closeSpare(string)                          {}
 func (f *fakeLinks) join(context.Context, string, []wire) error { return nil }
 func (f *fakeLinks) relay(context.Context, []relayed) error     { return nil }
 func (f *fakeLinks) underlay() Underlay                         { return Underlay{} }

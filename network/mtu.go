@@ -144,7 +144,7 @@ func (r *resizer) followCarrier(ctx context.Context, local netip.Addr) error {
 // adapt resizes the overlay networks, or the others.
 func (r *resizer) adapt(ctx context.Context, overlays bool) error {
 	var errs []error
-	for _, old := range r.bridges.List() {
+	for _, old := range Bridged(r.bridges.List()) {
 		n := r.bridges.mtu.fit(old)
 		if (n.VNI != 0) != overlays || n.mtu() == 0 || n == old && !r.unfinished[n.ID] {
 			continue

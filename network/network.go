@@ -21,6 +21,8 @@
 // The tunnels of encrypted networks are in a network stack of their own (Underlay), whose only way
 // out are WireGuard interfaces. Nothing can leave in plain text, and no forged frame can enter.
 //
+// A network of driver macvlan has no bridge of ours: its containers are machines on a LAN (lan.go).
+//
 // A Manager consists of bridges (the networks), containers (their links and
 // addresses), tunnels (to other nodes), a takeover (of virtual addresses) and a
 // stateFile. What differs between Linux and FreeBSD is behind the interface links.
@@ -76,6 +78,9 @@ type Network struct {
 	// CarrierMTU is the MTU between nodes that the user chose for an overlay network, or 0 for that
 	// of the node's interface. The tunnel's headers are subtracted from it.
 	CarrierMTU int `json:",omitempty"`
+	// Parent is the host's interface that leads to the LAN of a network of driver macvlan. Such a network
+	// has no Bridge, and its Gateway is the LAN's router.
+	Parent string `json:",omitempty"`
 }
 
 // reserved reports whether containers only get an address if they ask for it.
@@ -103,12 +108,12 @@ func (n Network) update(to Network) (Network, error) {
 // Place selects a network to attach to, and the addresses to use there.
 type Place struct {
 	NetworkID string
-	Addr      netip.Addr // invalid: the node picks one, except in overlay networks
+	Addr      netip.Addr // invalid: the node picks one, unless Network.ClusterAssigns
 	Addr6     netip.Addr // invalid: the node picks one if the network has an IPv6 subnet; follows from Addr in overlay networks
 	MAC       string     // "": derived from Addr
 	LinkLocal string     // further addresses in 169.254.0.0/16, separated by spaces; Linux only
 	// Priority decides which network has the container's default route: the one with
-	// the highest priority, and of several the first. Internal networks never have it.
+	// the highest priority, and of several a LAN, or else the first. Internal networks never have it.
 	Priority int
 	Owner    Owner // for whom the address is kept after the container's end; optional
 }
@@ -140,4 +145,5 @@ type Attachment struct {
 	MAC       string
 	Interface string // name inside the container: eth0, eth1, ...
 	LinkLocal string `json:",omitempty"` // see Place
+	LAN       bool   `json:",omitempty"` // see Network.OnLAN
 }

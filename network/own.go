@@ -12,5 +12,5 @@ func (m *Manager) Owns(a netip.Addr) bool {
 	if underlayOnHost := m.Underlay().Path() == ""; underlayOnHost && InnerPool.Contains(a) {
 		return true
 	}
-	return slices.ContainsFunc(m.List(), func(n Network) bool { return n.Subnet.Contains(a) || n.Subnet6.Contains(a) })
+	return slices.ContainsFunc(m.List(), func(n Network) bool { return n.has(a) })
 }

@@ -24,6 +24,14 @@ func (l *netlinkLinks) faults(_ context.Context, nets []Network, wires map[strin
 	}
 	for id, of := range wires {
 		for _, w := range of {
+			if w.LAN {
+				gone, err := l.macvlanFaults(id, w)
+				if err != nil {
+					return nil, err
+				}
+				out = append(out, gone...)
+				continue
+			}
 			name := l.mark.veth(id, w.Interface)
 			link := byName[name]
 			if link == nil && isNetns(l.netns(id)) {

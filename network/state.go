@@ -139,6 +139,12 @@ func (s *state) lease(containerID string, places []Place, now time.Time) (at []A
 		if old := s.Claims[addr].Addr6; addr == kept && !place.Addr6.IsValid() && !taken[old] {
 			place.Addr6 = old
 		}
+		if n.OnLAN() && !place.Addr6.IsValid() {
+			place.Addr6 = n.lanAddr6(addr)
+		}
+		if taken[place.Addr6] && place.Addr6.IsValid() && place.Owner.ServiceID != "" {
+			return nil, dyingPoll, inUse(n.Network, place.Addr6.String())
+		}
 		addr6, err := s.chooseIPv6(n.Network, place.Addr6, taken)
 		if err != nil {
 			return nil, 0, err
@@ -148,6 +154,7 @@ func (s *state) lease(containerID string, places []Place, now time.Time) (at []A
 		at = append(at, Attachment{
 			NetworkID: n.ID, Addr: netip.PrefixFrom(addr, n.Subnet.Bits()), Addr6: addr6, Gateway: n.Gateway,
 			Gateway6: n.Gateway6, MAC: cmp.Or(place.MAC, macOf(addr)), Interface: name, LinkLocal: place.LinkLocal,
+			LAN: n.OnLAN(),
 		})
 		if !place.Addr.IsValid() && addr != kept {
 			n.Cursor = addr
@@ -157,10 +164,23 @@ func (s *state) lease(containerID string, places []Place, now time.Time) (at []A
 	for i, place := range places {
 		s.claim(at[i], place, now)
 	}
-	slices.SortStableFunc(at, func(a, b Attachment) int { return cmp.Compare(rank[b.NetworkID], rank[a.NetworkID]) })
+	// Clients behind the LAN's router expect their answers from there.
+	slices.SortStableFunc(at, func(a, b Attachment) int {
+		return cmp.Or(cmp.Compare(rank[b.NetworkID], rank[a.NetworkID]), lanFirst(a, b))
+	})
 	s.Leases[containerID] = at
 	s.settleClaims(now)
 	return at, 0, nil
+}
+
+func lanFirst(a, b Attachment) int {
+	switch {
+	case a.LAN == b.LAN:
+		return 0
+	case a.LAN:
+		return -1
+	}
+	return 1
 }
 
 // freeInterface returns the first of eth0, eth1, ... that is not in use.
@@ -179,6 +199,8 @@ func (s *state) choose(n networkRecord, containerID string, place Place, kept ne
 	switch {
 	case place.MAC != "" && n.VNI != 0:
 		return netip.Addr{}, 0, fmt.Errorf("network %s is an overlay, where other nodes derive MAC addresses from IP addresses: a custom one is not supported: %w", n.Name, errdefs.ErrInvalidArgument)
+	case !wanted.IsValid() && n.OnLAN():
+		return netip.Addr{}, 0, fmt.Errorf("network %s is on a LAN, and the cluster has assigned no address: upgrade satld on its managers: %w", n.Name, errdefs.ErrInvalidArgument)
 	case !wanted.IsValid() && n.VNI == 0 && kept.IsValid() && !taken[kept]:
 		return kept, 0, nil
 	case !wanted.IsValid() && n.VNI == 0:
@@ -193,14 +215,21 @@ func (s *state) choose(n networkRecord, containerID string, place Place, kept ne
 		return netip.Addr{}, dyingPoll, nil
 	case n.VNI == 0 && s.Claims[wanted].VIP:
 		return netip.Addr{}, 0, fmt.Errorf("network %s: address %s: Address already in use, as the virtual IP of service %s: %w", n.Name, wanted, s.Claims[wanted].ServiceID, errdefs.ErrConflict)
-	case taken[wanted]:
-		// The cluster gives the address of an ended task away, possibly before this node has detached it.
-		if n.VNI != 0 && place.Owner.ServiceID != "" {
-			wait = dyingPoll
-		}
-		return netip.Addr{}, wait, fmt.Errorf("network %s: address %s: Address already in use: %w", n.Name, wanted, errdefs.ErrConflict)
+	}
+	if place.Owner.ServiceID != "" {
+		wait = dyingPoll // a task gets the address of an ended one, possibly before this node has detached that
+	}
+	if taken[wanted] {
+		return netip.Addr{}, wait, inUse(n.Network, wanted.String())
+	}
+	if s.macHolder(n.ID, place.MAC).IsValid() {
+		return netip.Addr{}, wait, inUse(n.Network, place.MAC)
 	}
 	return wanted, 0, nil
+}
+
+func inUse(n Network, addr string) error {
+	return fmt.Errorf("network %s: address %s: Address already in use: %w", n.Name, addr, errdefs.ErrConflict)
 }
 
 const (
@@ -290,7 +319,7 @@ func (s *state) wires(containerID string) ([]wire, error) {
 		if !known {
 			return nil, fmt.Errorf("network %s: %w", a.NetworkID, errdefs.ErrNotFound)
 		}
-		w := wire{Attachment: a, Bridge: n.Bridge, MTU: n.mtu(), Isolated: n.Isolated}
+		w := wire{Attachment: a, Bridge: cmp.Or(n.Parent, n.Bridge), MTU: n.mtu(), Isolated: n.Isolated}
 		if !n.Internal && !routed {
 			w.Default, routed = true, true
 		}

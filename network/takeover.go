@@ -116,7 +116,7 @@ func (t *takeover) answer(ctx context.Context) error {
 			}
 		}
 		slices.SortFunc(want, netip.Addr.Compare)
-		if has, known := t.answered[id]; n.removing || known && slices.Equal(has, want) {
+		if has, known := t.answered[id]; n.OnLAN() || n.removing || known && slices.Equal(has, want) {
 			continue
 		}
 		delete(t.answered, id)
@@ -129,7 +129,10 @@ func (t *takeover) answer(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-func (n Network) has(a netip.Addr) bool { return n.Subnet.Contains(a) || n.Subnet6.Contains(a) }
+// has reports whether the host may speak for an address in the network. On a LAN it never does.
+func (n Network) has(a netip.Addr) bool {
+	return !n.OnLAN() && (n.Subnet.Contains(a) || n.Subnet6.Contains(a))
+}
 
 // repair restores the answers that another program has removed, or that went with a bridge.
 func (t *takeover) repair(ctx context.Context) error {

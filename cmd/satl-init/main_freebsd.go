@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Command satl-init is satld's helper inside a jail, where it opens the sockets of DNS. satld
+// Command satl-init is satld's helper inside a jail, where it opens the sockets of DNS and of probes. satld
 // can do that too, but its start takes longer than all other steps of a container's.
 package main
 

@@ -5,6 +5,7 @@ package dnssockets
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"strconv"
@@ -29,8 +30,10 @@ func setOptions(fd, _ int, addr netip.Addr) error {
 // The sockets belong to a child jail that has only Addr. The kernel then lets the container's own
 // servers bind 0.0.0.0:53, whatever their user and options (in_pcblookup_local in
 // sys/netinet/in_pcb.c). The child is dying once this process has ended, and gone with the sockets.
+//
+// With the number of an address family as a second argument, it only sends unconnected TCP sockets, for probes.
 func JailMain(args []string) error {
-	if len(args) != 1 {
+	if len(args) != 1 && len(args) != 2 {
 		return errors.New("want the number of a jail")
 	}
 	jid, err := strconv.Atoi(args[0])
@@ -43,6 +46,9 @@ func JailMain(args []string) error {
 	}
 	if err := bsdsys.EnterJail(jid); err != nil {
 		return err
+	}
+	if len(args) == 2 {
+		return sendTCPSockets(parent, args[1])
 	}
 	if err := bsdsys.TuneStack(); err != nil {
 		return err
@@ -58,4 +64,23 @@ func JailMain(args []string) error {
 		return err
 	}
 	return fdmsg.Send(parent, fdmsg.Message{FDs: s})
+}
+
+// sendTCPSockets sends enough sockets for some minutes of probes.
+func sendTCPSockets(parent *net.UnixConn, familyNumber string) error {
+	const count = 32
+	family, err := strconv.Atoi(familyNumber)
+	if err != nil {
+		return fmt.Errorf("number of the address family: %w", err)
+	}
+	for range count {
+		fd, err := unix.Socket(family, unix.SOCK_STREAM, 0)
+		if err != nil {
+			return os.NewSyscallError("socket", err)
+		}
+		if err := fdmsg.Send(parent, fdmsg.Message{FDs: []int{fd}}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
