@@ -23,6 +23,7 @@ import (
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/peertraffic"
 	"satld/internal/model/datapath"
+	"satld/internal/model/fixedaddr"
 	"satld/internal/model/nodefault"
 	"satld/internal/model/nodeid"
 	"satld/internal/model/portaddr"
@@ -150,6 +151,7 @@ func (t *taskAgent) describe(ctx context.Context) (*api.NodeDescription, error) 
 	labels[swarmspec.AddrLabel] = t.addr
 	labels[swarmspec.CanariesLabel] = "true"
 	labels[taskopts.Label] = "true"
+	labels[fixedaddr.EngineLabel] = "true"
 	labels[portaddr.EngineLabel] = t.addresses()
 	delete(labels, swarmspec.DataPathLabel)
 	if t.dataPath != "" {

@@ -112,7 +112,7 @@ func (m *membership) checkNoOverlay() error {
 	count := 0
 	m.store.View(func(tx store.ReadTx) {
 		for n := range storepeek.EachNetwork(tx) {
-			if swarmspec.IsOverlay(n) && !n.Spec.Ingress {
+			if swarmspec.ClusterAssigns(n) && !n.Spec.Ingress {
 				count++
 			}
 		}

@@ -183,7 +183,7 @@ func (s clusterSeed) createNetworks(tx store.Tx) error {
 func localNetworks(s *store.MemoryStore) (encoded [][]byte, err error) {
 	s.View(func(tx store.ReadTx) {
 		for n := range storepeek.EachNetwork(tx) {
-			if swarmspec.IsOverlay(n) {
+			if swarmspec.ClusterAssigns(n) {
 				continue
 			}
 			var b []byte

@@ -146,20 +146,20 @@ func (b *backends) backend(r Record) traffic.Backend {
 		e, _ := r.Endpoint(a.NetworkID)
 		out.Endpoints = append(out.Endpoints, traffic.Endpoint{NetworkID: a.NetworkID, Addr: a.Addr.Addr(), Addr6: a.Addr6.Addr(), Aliases: r.AliasesIn(e), Nameless: e.Ingress, Priority: e.Priority})
 	}
-	if out.Links = r.Links(); !b.onlyInternal(attachments) {
+	if out.Links = r.Links(); b.canPublish(attachments) {
 		out.Ports = slices.Clone(r.Ports)
 	}
 	return out
 }
 
-// onlyInternal reports whether all networks of a container are internal. As in Docker, its ports
-// are not published then.
-func (b *backends) onlyInternal(at []network.Attachment) bool {
+// canPublish reports whether the answers of a container return through this node. As in Docker, its ports are
+// not published if all its networks are internal, or if its default route leads to a LAN.
+func (b *backends) canPublish(at []network.Attachment) bool {
 	if len(at) == 0 {
-		return false
+		return true
 	}
-	first, _ := b.networks.Get(at[0].NetworkID) // internal networks come last
-	return first.Internal
+	first, _ := b.networks.Get(at[0].NetworkID) // it has the default route, and internal networks come last
+	return !first.Internal && !first.OnLAN()
 }
 
 // announce publishes the networks of a container that is about to start. Its process may resolve

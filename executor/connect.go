@@ -14,6 +14,7 @@ import (
 	"satld/executor/internal/record"
 	"satld/internal/util/fault"
 	"satld/network"
+	"satld/swarmspec"
 )
 
 // acquire finds a container and begins an operation on it. The caller must release it.
@@ -167,6 +168,8 @@ func networkAttributes(networks Networks, id string) (name, driver string) {
 		return id, "overlay" // this node has not joined it yet
 	case n.VNI != 0:
 		return n.Name, "overlay"
+	case n.OnLAN():
+		return n.Name, swarmspec.LANDriver
 	}
 	return n.Name, "bridge"
 }

@@ -152,6 +152,7 @@ func newExecutor(cfg Config) (*Executor, *adoption) {
 	operator := newOperatorState(dir)
 	backends := &backends{traffic: cfg.Traffic, table: optional[table](cfg.Traffic), networks: cfg.Networks, operator: operator, log: log}
 	probes := &probes{prober: cfg.Prober, judge: optional[reconsiderer](cfg.Prober), maker: optional[probeMaker](cfg.Prober), runtime: cfg.Runtime, networks: cfg.Networks, sampler: optional[sampler](cfg.Networks), jailFirst: cfg.JailFirst, bg: bg, log: log}
+	probes.dialer = optional[insideDialer](cfg.Networks)
 	reports := &reporter{
 		dir: dir, runtime: cfg.Runtime, leader: cfg.Leader, probes: probes, bg: bg, log: log,
 		space: optional[spaceMeter](cfg.Volumes), owners: optional[addressBook](cfg.Traffic), cpu: optional[cpuMeter](cfg.Runtime),

@@ -55,7 +55,7 @@ type networkSetup struct {
 	vxlanPort   atomic.Uint32                            // the cluster's UDP port of overlay networks, 0 for the default
 }
 
-// attach gives a container of `run` its addresses in overlay networks. The container keeps
+// attach gives a container of `run` the addresses that the cluster assigns. The container keeps
 // them until it is removed, so it can start again while the cluster is unreachable.
 func (m *networkSetup) attach(ctx context.Context, c *Container) (Record, error) {
 	rec := c.record()
@@ -67,7 +67,7 @@ func (m *networkSetup) attach(ctx context.Context, c *Container) (Record, error)
 	}
 	assigned := make(map[string]netip.Addr)
 	for _, e := range rec.Endpoints {
-		if have, known := m.networks.Get(e.NetworkID); known && have.VNI == 0 || e.Addr.IsValid() || e.NetworkID == network.NoneID {
+		if have, known := m.networks.Get(e.NetworkID); known && !have.ClusterAssigns() || e.Addr.IsValid() || e.NetworkID == network.NoneID {
 			continue
 		}
 		if m.leader == nil {
@@ -104,20 +104,18 @@ func (m *networkSetup) attach(ctx context.Context, c *Container) (Record, error)
 	return c.record(), nil
 }
 
-// requestAddress asks the leader for a container's address in an overlay network. Unless the user chose one,
-// it prefers that of the last container with its name, whose release may still be under way.
+// requestAddress asks the leader for a container's address. Unless the user chose one, it prefers that of the
+// last container with its name. The release of either may still be under way.
 func (m *networkSetup) requestAddress(ctx context.Context, rec Record, e Endpoint) (netip.Addr, error) {
-	if !e.Wanted.IsValid() {
-		kept := m.keeper.Kept(e.NetworkID, rec.Owner())
-		for range keptAttempts {
-			if !kept.IsValid() {
-				break
-			}
-			if addr, err := m.leader.AttachContainer(ctx, e.NetworkID, rec.ID, kept); status.Code(err) != codes.FailedPrecondition {
-				return addr, err
-			}
-			loop.Sleep(ctx, keptRetry)
+	preferred := cmp.Or(e.Wanted, m.keeper.Kept(e.NetworkID, rec.Owner()))
+	for range keptAttempts {
+		if !preferred.IsValid() {
+			break
 		}
+		if addr, err := m.leader.AttachContainer(ctx, e.NetworkID, rec.ID, preferred); status.Code(err) != codes.FailedPrecondition {
+			return addr, err
+		}
+		loop.Sleep(ctx, keptRetry)
 	}
 	return m.leader.AttachContainer(ctx, e.NetworkID, rec.ID, e.Wanted)
 }
@@ -277,7 +275,7 @@ func (m *networkSetup) await(ctx context.Context, id, name string) error {
 	defer cancel()
 	var overlap error // the network may have the subnet of a removed one, whose containers are still stopping
 	for {
-		if have, known := m.networks.Get(id); known && have.VNI != 0 {
+		if have, known := m.networks.Get(id); known && have.ClusterAssigns() {
 			return nil
 		}
 		if at := m.attachment(id); at != nil {

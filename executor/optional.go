@@ -5,6 +5,7 @@ package executor
 import (
 	"context"
 	"errors"
+	"net"
 	"net/netip"
 
 	"satld/healthcheck"
@@ -47,6 +48,10 @@ type (
 		Sockets(ctx context.Context, containerID string) (sockets.Sample, error)
 		Drop(ctx context.Context, containerID string, conns []sockets.Conn) error
 		Ports(containerID string) (sockets.Ports, error)
+	}
+	insideDialer interface {
+		DialInside(ctx context.Context, containerID string, to netip.AddrPort) (net.Conn, error)
+		CloseIdle(containerID string)
 	}
 	serverLister interface {
 		Servers(ctx context.Context, containerID string, udp bool) ([]sockets.Server, error)
@@ -95,6 +100,7 @@ var (
 	_ chooser       = (*traffic.Table)(nil)
 	_ ejector       = (*traffic.Table)(nil)
 	_ sampler       = (*network.Manager)(nil)
+	_ insideDialer  = (*network.Manager)(nil)
 	_ serverLister  = (*network.Manager)(nil)
 	_ addressKeeper = (*network.Manager)(nil)
 	_ reconsiderer  = (*healthcheck.Monitor)(nil)
@@ -134,6 +140,10 @@ func (absent) Ports(string) (sockets.Ports, error)                     { return 
 func (absent) Availability(_, _ string) traffic.Availability           { return traffic.Availability{Local: 1} }
 func (absent) HasService(string) bool                                  { return false }
 func (absent) Sockets(context.Context, string) (sockets.Sample, error) { return sockets.Sample{}, nil }
+func (absent) CloseIdle(string)                                        {}
+func (absent) DialInside(context.Context, string, netip.AddrPort) (net.Conn, error) {
+	return nil, errors.ErrUnsupported
+}
 func (absent) NewProbe(s healthcheck.Settings, t probe.Target) probe.Probe {
 	return healthcheck.NewProbe(s, t)
 }

@@ -7,13 +7,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
 	"satld/internal/model/taskhealth"
 	"satld/jail"
+	"satld/network"
 )
 
 // probes starts and stops the probing of containers, and returns their health.
@@ -24,6 +27,7 @@ type probes struct {
 	runtime   jail.Runtime
 	networks  Networks
 	sampler   sampler
+	dialer    insideDialer
 	jailFirst bool
 	bg        *background
 	log       logger
@@ -94,8 +98,18 @@ func (p *probes) endpoint(c *Container, r Record) probe.Target {
 		t.Addr, t.Addr6, t.Shared = netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback(), true
 		return t
 	}
-	for _, at := range p.networks.Attachments(r.RuntimeID()) { // the first address of each family
+	attachments := p.networks.Attachments(r.RuntimeID())
+	for _, at := range attachments { // the first address of each family
 		t.Addr, t.Addr6 = cmp.Or(t.Addr, at.Addr.Addr()), cmp.Or(t.Addr6, at.Addr6.Addr())
+	}
+	if slices.ContainsFunc(attachments, func(at network.Attachment) bool { return at.LAN }) {
+		t.Dial = func(ctx context.Context, _, address string) (net.Conn, error) {
+			to, err := netip.ParseAddrPort(address)
+			if err != nil {
+				return nil, err
+			}
+			return p.dialer.DialInside(ctx, r.RuntimeID(), to)
+		}
 	}
 	return t
 }
@@ -132,6 +146,7 @@ func (p *probes) stop(c *Container) {
 	if err != nil {
 		p.log.with(c.record()).Warn("probe still running", "err", err)
 	}
+	p.dialer.CloseIdle(c.record().RuntimeID())
 }
 
 // health returns the current or last health of a container. It returns nil only if there is no

@@ -118,7 +118,7 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 	}
 	s.ComposeName, s.ComposeLabels = r.Compose().Name(), r.Compose().Labels(r.Config.Labels)
 	s.LogPath = s.jsonLogPath(a.jsonLogDir)
-	s.OnlyInternal = a.backends.onlyInternal(s.Networks)
+	s.OnlyInternal = !a.backends.canPublish(s.Networks)
 	if s.Stopping = r.Phase.Stops(); r.State.Live() {
 		s.Root = a.probes.hostRoot(r, pid)
 	}

@@ -128,7 +128,7 @@ func awaited(conns []sockets.Conn) (most *condition.Server) {
 func (rep *reporter) identify(rec Record, s condition.Server) *condition.Server {
 	addr := s.Addr.Addr()
 	near := func(a network.Attachment) bool {
-		return (a.Addr.Contains(addr) || a.Addr6.Contains(addr)) && !slices.Contains([]netip.Addr{a.Gateway, a.Gateway6}, addr)
+		return !a.LAN && (a.Addr.Contains(addr) || a.Addr6.Contains(addr)) && !slices.Contains([]netip.Addr{a.Gateway, a.Gateway6}, addr)
 	}
 	var used bool
 	s.Service, used = rep.owners.ServiceAt(addr)

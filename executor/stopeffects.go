@@ -125,7 +125,7 @@ func (r *run) stopTarget(rec Record) stop.Target {
 		Command: argv != nil, Overlay: r.backends.knownToPeers(rec), PF: r.jailFirst && rec.TaskID != "", Ignored: ignoredConns(rec),
 		Networks: slices.DeleteFunc(r.networks.Attachments(rec.RuntimeID()), func(a network.Attachment) bool {
 			e, _ := rec.Endpoint(a.NetworkID)
-			return e.Ingress
+			return e.Ingress || a.LAN // the clients on a LAN cannot be sent elsewhere
 		}),
 	}
 }

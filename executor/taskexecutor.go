@@ -134,7 +134,7 @@ func (e *taskExecutor) description() *api.NodeDescription {
 // Plugins holds the built-in drivers by their kind in Docker.
 var Plugins = map[string][]string{
 	"Log":     LogDrivers(),
-	"Network": {"bridge", "host", "null", "overlay"},
+	"Network": {"bridge", "host", "macvlan", "null", "overlay"},
 	"Volume":  {"local"},
 }
 

@@ -114,6 +114,8 @@ func drainStep(s *snapshot.Snapshot, t *snapshot.Task) (step DrainStep, detail s
 		return DrainStaying, "a global service stops last"
 	case len(traits.OfTask(t.Task).Volumes()) > 0:
 		return DrainStaying, "its volume is on this node, so it stops last"
+	case traits.OfTask(t.Task).Has(traits.FixedAddress):
+		return DrainStaying, "its fixed address is on this node, so it stops last"
 	case traits.OfTask(t.Task).Pinned():
 		return DrainStaying, "its directory is on this node, so it stops last"
 	case !view.CanMove(s.Service, t.Task, s.Nodes):

@@ -14,6 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
+	"satld/internal/model/fixedaddr"
 	"satld/internal/model/jobrun"
 	"satld/internal/model/liveness"
 	"satld/internal/model/taskstate"
@@ -124,6 +125,9 @@ func VolumeMounts(spec *api.TaskSpec) []api.Mount { return swarmspec.VolumeMount
 func DataName(name string) string {
 	if path.IsAbs(name) {
 		return "directory " + name
+	}
+	if fixedaddr.IsName(name) {
+		return "address " + name
 	}
 	return "volume " + name
 }

@@ -25,7 +25,7 @@ const (
 	DockerOptions    = "com.docker.network."
 )
 
-// BridgeOf returns the settings of a network of driver bridge. The subnet is invalid unless
+// BridgeOf returns the settings of a network of driver bridge or macvlan. The subnet is invalid unless
 // the user chose one: each node picks its own.
 func BridgeOf(n *api.Network) (network.Network, error) {
 	out := network.Network{ID: n.ID, Name: n.Spec.Annotations.Name, Internal: n.Spec.Internal, App: traffic.AppOf(n.Spec.Annotations.Labels)}
@@ -35,6 +35,9 @@ func BridgeOf(n *api.Network) (network.Network, error) {
 				return out, err
 			}
 		}
+	}
+	if IsLAN(n) {
+		out.Parent = n.Spec.DriverConfig.Options[ParentOption]
 	}
 	v4, v6 := ChosenSubnets(n.Spec.IPAM)
 	if n.Spec.Ipv6Enabled {

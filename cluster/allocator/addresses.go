@@ -19,10 +19,13 @@ import (
 	"satld/swarmspec"
 )
 
-// addressPool allocates addresses of one overlay network.
+// addressPool allocates addresses of one overlay network, or of one on a LAN.
 type addressPool struct {
 	networkID string
 	subnet    netip.Prefix
+	gateway   netip.Addr
+	picksFrom netip.Prefix        // invalid: all addresses are fixed
+	reserved  map[netip.Addr]bool // only for those that ask for them
 	used      map[netip.Addr]bool
 	recent    map[netip.Addr]bool // of tasks that ended: reused only when no other is free
 	claims    network.Claims
@@ -41,6 +44,8 @@ func newAddressPool(n *api.Network, subnet netip.Prefix, nodes []*api.Node, task
 		networkID: n.ID, subnet: subnet, used: map[netip.Addr]bool{}, recent: map[netip.Addr]bool{},
 		stopping: map[string]bool{}, holders: map[netip.Addr][]*api.Task{},
 	}
+	limits := limitsOf(n, subnet)
+	a.gateway, a.picksFrom, a.reserved = limits.Gateway, limits.Range, reservedIn(limits)
 	up := make(map[string]bool, len(nodes))
 	for _, node := range nodes {
 		up[node.ID] = node.Status.State == api.NodeStatus_READY
@@ -93,33 +98,35 @@ func (a *addressPool) markUsed(at *api.NetworkAttachment, live bool) (netip.Addr
 
 // free reports whether a container can have the address: see allocate.
 func (a *addressPool) free(addr netip.Addr) bool {
-	first := a.subnet.Addr().Next().Next()
-	return a.subnet.Contains(addr) && a.subnet.Contains(addr.Next()) && !addr.Less(first) && !a.used[addr]
+	return a.subnet.Contains(addr) && a.subnet.Contains(addr.Next()) && addr != a.subnet.Addr() && addr != a.gateway && !a.used[addr]
 }
 
 // allocate returns a free address, for a task of a service or with "" for another use. Three are
-// reserved: the network's own, the first (shown as the gateway) and the broadcast address.
+// reserved: the network's own, the gateway and the broadcast address.
 func (a *addressPool) allocate(serviceID string) (netip.Prefix, bool) {
-	a.spare = slices.DeleteFunc(a.spare, func(addr netip.Addr) bool { return a.used[addr] })
+	a.spare = slices.DeleteFunc(a.spare, func(addr netip.Addr) bool { return a.used[addr] || a.reserved[addr] })
 	if addr := a.claims.Surplus(a.spare, a.subnet, serviceID, a.now); addr.IsValid() {
 		a.used[addr] = true
 		return netip.PrefixFrom(addr, a.subnet.Bits()), true
 	}
-	first := a.subnet.Addr().Next().Next()
+	if !a.picksFrom.IsValid() {
+		return netip.Prefix{}, false
+	}
+	first := a.picksFrom.Addr()
 	start := first
-	if a.last.IsValid() && a.subnet.Contains(a.last.Next().Next()) {
+	if a.picksFrom.Contains(a.last.Next()) {
 		start = a.last.Next()
 	}
 	for _, reuseRecent := range []bool{false, true} {
 		for addr, wrapped := start, false; ; {
-			if !a.subnet.Contains(addr.Next()) { // addr is the broadcast address
+			if !a.picksFrom.Contains(addr) {
 				if wrapped {
 					break
 				}
 				addr, wrapped = first, true
 				continue
 			}
-			if _, claimed := a.claims[addr]; !claimed && !a.used[addr] && (reuseRecent || !a.recent[addr]) {
+			if _, claimed := a.claims[addr]; !claimed && a.free(addr) && !a.reserved[addr] && (reuseRecent || !a.recent[addr]) {
 				a.used[addr], a.last = true, addr
 				return netip.PrefixFrom(addr, a.subnet.Bits()), true
 			}
@@ -175,10 +182,10 @@ func planOverlays(v allocView, claims overlayClaims, now time.Time) (p overlayPl
 	}
 	var overlays []*api.Network
 	for i, n := range networks {
-		if !swarmspec.IsOverlay(n) {
+		if !swarmspec.ClusterAssigns(n) {
 			continue
 		}
-		if _, _, done := swarmspec.OverlayOf(n); !done {
+		if _, done := assignedSubnet(n); !done {
 			n = n.Copy()
 			if serr := completeOverlay(n, networks, nodes, v.pool); serr != nil {
 				err = errors.Join(err, fmt.Errorf("network %s: %w", n.Spec.Annotations.Name, serr))
@@ -187,10 +194,13 @@ func planOverlays(v allocView, claims overlayClaims, now time.Time) (p overlayPl
 			networks[i] = n
 			p.networks = append(p.networks, n)
 		}
-		subnet, _, _ := swarmspec.OverlayOf(n)
+		subnet, _ := assignedSubnet(n)
 		p.pools[n.ID] = newAddressPool(n, subnet, nodes, tasks[n.ID])
 		p.pools[n.ID].respect(claims[n.ID], now)
-		overlays = append(overlays, n)
+		p.pools[n.ID].reserveFixed(v.services)
+		if swarmspec.IsOverlay(n) {
+			overlays = append(overlays, n)
+		}
 	}
 	for _, node := range nodes {
 		next, changed, aerr := attachNode(node, overlays, p.pools, v.unread)
@@ -237,7 +247,7 @@ func attachNode(node *api.Node, overlays []*api.Network, pools map[string]*addre
 	return &shallow, true, err
 }
 
-// takeAddresses gives a task its addresses in overlay networks. full names a network that has
+// takeAddresses gives a task the addresses that the cluster assigns. full names a network that has
 // none left.
 func takeAddresses(t *api.Task, pools map[string]*addressPool) (full string) {
 	for _, at := range t.Networks {

@@ -26,7 +26,7 @@ func (a *Allocator) Ahead(s *api.Service, tasks []*api.Task) {
 	})
 	now := time.Now()
 	for _, t := range tasks {
-		if len(t.Spec.Networks) > 0 || mayHaveData(t) || t.Endpoint != nil && t.Endpoint.Spec != nil && len(t.Endpoint.Spec.Ports) > 0 {
+		if len(t.Spec.Networks) > 0 || mayBeTied(t) || t.Endpoint != nil && t.Endpoint.Spec != nil && len(t.Endpoint.Spec.Ports) > 0 {
 			continue
 		}
 		*t = *orchestrator.PlaceImage(t, freebsd)

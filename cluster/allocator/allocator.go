@@ -8,6 +8,7 @@
 //   - subnets.go: the subnets and VXLAN numbers of overlay networks.
 //   - addresses.go: the addresses of nodes and tasks in them. Each node derives the IPv6 ones from
 //     these (network.OverlayAddr6). A container of `run` asks for its address (containers.go).
+//   - fixed.go: the addresses that services ask for, and the node that has one.
 //   - claims.go: virtual IPs, and addresses that stay with a service after their task. Nodes get
 //     them with the directory, redirect them, and report which ones clients still use.
 //   - identity.go: the replicas that keep their addresses from task to task.
@@ -72,7 +73,7 @@ func New(s *store.MemoryStore, pool netip.Prefix, log *slog.Logger) *Allocator {
 // less often if that takes long, until ctx is done.
 func (a *Allocator) Run(ctx context.Context) error {
 	isNew := []api.TaskCheckFunc{func(_, t *api.Task) bool { return t.Status.State == api.TaskStateNew }}
-	freesVolumes := []api.TaskCheckFunc{func(_, t *api.Task) bool { return t.Status.State > api.TaskStateRunning && mayHaveData(t) }}
+	freesVolumes := []api.TaskCheckFunc{func(_, t *api.Task) bool { return t.Status.State > api.TaskStateRunning && mayBeTied(t) }}
 	mayGetData := []api.TaskCheckFunc{func(_, t *api.Task) bool { return awaitsDataLabel(t) }}
 	places := []api.ResourceCheckFunc{func(_, r *api.Resource) bool { return r.Kind != ClaimKind && r.Kind != revision.Kind }}
 	watch := storewatch.Collect(a.store.WatchQueue(), (*scope).note,
@@ -171,7 +172,7 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 		if s == nil || len(t.Networks) == 0 {
 			return false
 		}
-		return mayHaveData(t) && keepsAddresses(&s.Spec, traits.OfService(&s.Spec, placer.dirs.labelled(t)), v.claimants[s.ID])
+		return mayBeTied(t) && keepsAddresses(&s.Spec, traits.OfService(&s.Spec, placer.dirs.labelled(t)), v.claimants[s.ID])
 	}
 	for _, t := range v.tasks {
 		if t.Status.State != api.TaskStateNew {
@@ -230,6 +231,13 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 		}
 		if len(t.Networks) == 0 {
 			t.Networks = attachments(t, s, networks)
+		}
+		if wait := takeFixed(t, cmp.Or(t.NodeID, at.nodeID), overlays.pools); wait != "" {
+			if t.Status.Err != wait {
+				t.Status.Err = wait
+				plan.tasks = append(plan.tasks, t)
+			}
+			continue
 		}
 		if inherits(t) {
 			inheritAddresses(t, at.nodeID, overlays.pools)

@@ -58,9 +58,9 @@ func attachContainer(s *store.MemoryStore, nodeID string, in Attachment, granted
 			return status.Error(codes.NotFound, "no such network")
 		}
 		name := network.Spec.Annotations.Name
-		subnet, _, ok := swarmspec.OverlayOf(network)
+		subnet, ok := assignedSubnet(network)
 		wasGranted := slices.ContainsFunc(node.Attachments, in.matches)
-		mayJoin := network.Spec.Attachable || granted || wasGranted
+		mayJoin := network.Spec.Attachable || swarmspec.IsLAN(network) || granted || wasGranted
 		switch {
 		case network.Spec.Ingress || !mayJoin:
 			return status.Errorf(codes.PermissionDenied, "network %s not manually attachable", name)
@@ -79,7 +79,12 @@ func attachContainer(s *store.MemoryStore, nodeID string, in Attachment, granted
 		}
 		pool := newAddressPool(network, subnet, slices.Collect(storepeek.EachNode(tx)), slices.Collect(storepeek.EachTask(tx)))
 		pool.respect(claims[network.ID], time.Now())
+		services := slices.Collect(storepeek.EachService(tx))
+		pool.reserveFixed(services)
 		if in.Address.IsValid() {
+			if owner := fixedIn(network.ID, services)[in.Address]; owner != "" {
+				return status.Errorf(codes.AlreadyExists, "address %s in network %s belongs to service %s", in.Address, name, owner)
+			}
 			if c := pool.claims[in.Address]; c.VIP {
 				return status.Errorf(codes.FailedPrecondition, "address %s in network %s is the virtual IP of service %s", in.Address, name, c.ServiceID)
 			}
@@ -109,7 +114,8 @@ func DetachContainer(s *store.MemoryStore, nodeID string, in Attachment) error {
 		if node == nil || !slices.ContainsFunc(node.Attachments, in.matches) {
 			return nil
 		}
-		for _, a := range addressesOf(filter(node.Attachments, in.matches)) {
+		hasClaims := func(at *api.NetworkAttachment) bool { return in.matches(at) && swarmspec.IsOverlay(at.Network) }
+		for _, a := range addressesOf(filter(node.Attachments, hasClaims)) {
 			c := StoredClaim{a.addr, network.Claim{NetworkID: a.networkID, Ended: true, Orphaned: true, Since: time.Now().UTC()}}
 			if err := records.Put(tx, ClaimKind, c.id(), c); err != nil {
 				return err

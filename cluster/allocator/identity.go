@@ -69,12 +69,12 @@ func (a *addressPool) inherit(t *api.Task, nodeID string) (netip.Prefix, bool) {
 	addr := a.claims.LastOf(a.networkID, network.Owner{ServiceID: t.ServiceID, Slot: network.SlotOf(t.Slot, t.NodeID)})
 	reclaimed := a.used[addr] && len(a.holders[addr]) == 0 // by another slot, earlier in this pass
 	mayOverlap := slices.ContainsFunc(a.holders[addr], func(o *api.Task) bool {
-		if o.NodeID == "" && o.DesiredState > api.TaskStateRunning {
-			return false // it never starts
+		if neverStarts(o) {
+			return false
 		}
 		return nodeID == "" || volumeNode(o) != nodeID || !takeTurns(o, t)
 	})
-	if !addr.IsValid() || reclaimed || mayOverlap {
+	if !addr.IsValid() || a.reserved[addr] || reclaimed || mayOverlap {
 		return netip.Prefix{}, false
 	}
 	a.used[addr], a.holders[addr] = true, append(a.holders[addr], t)

@@ -36,7 +36,7 @@ func (p *volumePlacer) placeTask(t *api.Task) placement {
 	if at == (placement{}) {
 		at = p.followCreator(t)
 	}
-	if at != (placement{}) {
+	if at = p.placeByAddress(t, at); at != (placement{}) {
 		return at
 	}
 	if d, ok := p.newDataOf(t); ok {

@@ -102,7 +102,7 @@ func readAllocView(tx store.ReadTx, pool netip.Prefix, in scope) (v allocView, e
 	v.readNetworks(tx, in)
 	var volumesErr, claimsErr error
 	placements := in.full || in.placements
-	if placements || slices.ContainsFunc(v.tasks, mayHaveData) {
+	if placements || slices.ContainsFunc(v.tasks, mayBeTied) {
 		v.volumes, volumesErr = volumestate.Read(tx)
 	}
 	if placements {
@@ -119,7 +119,7 @@ func readAllocView(tx store.ReadTx, pool netip.Prefix, in scope) (v allocView, e
 	} else {
 		v.claims, claimsErr = readClaimsIn(tx, v.networks...)
 	}
-	if slices.ContainsFunc(v.networks, swarmspec.IsOverlay) {
+	if slices.ContainsFunc(v.networks, swarmspec.ClusterAssigns) {
 		v.readAddressHolders(tx)
 		v.claimants = claimServices(v.services, slices.Collect(storepeek.EachNetwork(tx)), clusters)
 	}
@@ -184,7 +184,7 @@ func (v *allocView) readPlaced(tx store.ReadTx) {
 // readDataUsers adds the tasks of the services whose data bears on the pass.
 func (v *allocView) readDataUsers(tx store.ReadTx, placements bool) {
 	own, stacks := map[string]bool{}, map[string]bool{}
-	for _, t := range filter(v.tasks, mayHaveData) {
+	for _, t := range filter(v.tasks, mayBeTied) {
 		own[t.ServiceID] = true
 		if t.NodeID == "" && stackOf(t) != "" {
 			stacks[stackOf(t)] = true
@@ -193,7 +193,7 @@ func (v *allocView) readDataUsers(tx store.ReadTx, placements bool) {
 	binds := placements || slices.ContainsFunc(v.tasks, hasBinds) // any two services can share a directory
 	for _, s := range v.services {
 		labels := s.Spec.Annotations.Labels
-		mayShare := stacks[labels[swarmspec.LabelStack]] && mayHaveData(&api.Task{Spec: s.Spec.Task}) // see newData
+		mayShare := stacks[labels[swarmspec.LabelStack]] && mayBeTied(&api.Task{Spec: s.Spec.Task}) // see newData
 		_, hasUnnamed := v.volumes.Unnamed[replica.In(labels)]
 		if own[s.ID] || mayShare || binds && serviceHasBinds(s) || placements && hasUnnamed {
 			v.tasks = slices.AppendSeq(v.tasks, storepeek.EachTaskOf(tx, s.ID))
@@ -238,7 +238,10 @@ func hasVolumes(t *api.Task) bool { return len(traits.OfTask(t).Volumes()) > 0 }
 
 func hasBinds(t *api.Task) bool { return len(swarmspec.BindMounts(&t.Spec)) > 0 }
 
-func mayHaveData(t *api.Task) bool { return replica.Of(t) != "" || len(traits.OfTask(t).Data) > 0 }
+// mayBeTied reports whether data or a fixed address may decide a task's node.
+func mayBeTied(t *api.Task) bool {
+	return replica.Of(t) != "" || hasFixedAddress(t) || len(traits.OfTask(t).Data) > 0
+}
 
 func writesData(t *api.Task) bool {
 	_, writes := traits.OfTask(t).Written()

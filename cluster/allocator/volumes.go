@@ -67,7 +67,7 @@ func newVolumePlacer(v allocView) *volumePlacer {
 	}
 	p.dirs = newDirectories(v, p.nodes)
 	for _, t := range v.tasks {
-		if mayHaveData(t) {
+		if mayBeTied(t) {
 			p.tasks[slotOf(t)] = append(p.tasks[slotOf(t)], t)
 			p.take(t)
 		}
@@ -98,7 +98,7 @@ func (p *volumePlacer) take(t *api.Task) {
 
 // update replaces a task by its new version, so that the next one takes it into account.
 func (p *volumePlacer) update(t *api.Task) {
-	if !mayHaveData(t) {
+	if !mayBeTied(t) {
 		return
 	}
 	for _, list := range [][]*api.Task{p.tasks[slotOf(t)], p.dirs.tasks} {
@@ -309,7 +309,7 @@ func (p *volumePlacer) stopping(t *api.Task, at placement) string {
 // returns any other task as it is.
 func (p *volumePlacer) boundLate(t *api.Task) *api.Task {
 	waits := t.Status.State == api.TaskStatePending && t.DesiredState <= api.TaskStateCompleted
-	if !waits || !mayHaveData(t) || volumeNode(t) != "" {
+	if !waits || !mayBeTied(t) || volumeNode(t) != "" {
 		return t
 	}
 	if taskstate.Of(t).Volume.LostReason != "" || p.lacksUnnamed(t) {
@@ -338,7 +338,7 @@ func (p *volumePlacer) lost(t *api.Task) string {
 		return "" // no volume is held on its node
 	}
 	own := taskstate.Of(t).Volume
-	if own.Lost() || !mayHaveData(t) {
+	if own.Lost() || !mayBeTied(t) {
 		return ""
 	}
 	at := p.placeTask(t)

@@ -258,7 +258,7 @@ func (j Joiner) ensureBridge(ctx context.Context, name string) (Joinable, error)
 	}
 	if stored == nil {
 		for _, n := range j.bridges.List() { // a worker has no store, but knows every overlay network
-			if n.VNI != 0 && (n.Name == name || n.ID == name) {
+			if n.ClusterAssigns() && (n.Name == name || n.ID == name) {
 				return Joinable{Network: n, Fixed: true}, nil
 			}
 		}

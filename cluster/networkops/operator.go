@@ -81,10 +81,12 @@ func (o *Operator) Create(ctx context.Context, stored *api.Network, wanted netwo
 	if slices.ContainsFunc(o.All(), func(n *Network) bool { return n.named(wanted.Name) }) {
 		return fault.Conflict("network with name %s already exists", wanted.Name)
 	}
-	if swarmspec.IsOverlay(stored) {
+	if swarmspec.ClusterAssigns(stored) {
 		if err := access.EnsureCluster(ctx, o.cluster); err != nil {
 			return err
 		}
+	}
+	if swarmspec.IsOverlay(stored) {
 		// The leader assigns the subnet, and nodes create the network once they get
 		// an address in it.
 		stored.DriverState = nil

@@ -28,6 +28,9 @@ func asStored(n network.Network) *api.Network {
 	if overlay {
 		driver.Name, mtu = "overlay", n.CarrierMTU
 	}
+	if n.OnLAN() {
+		driver.Name, driver.Options[swarmspec.ParentOption] = swarmspec.LANDriver, n.Parent
+	}
 	if mtu != 0 {
 		driver.Options[swarmspec.MTUOption] = strconv.Itoa(mtu)
 	}

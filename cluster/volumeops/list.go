@@ -22,6 +22,7 @@ import (
 	"satld/cluster"
 	"satld/cluster/objects"
 	"satld/internal/model/diskspace"
+	"satld/internal/model/fixedaddr"
 	"satld/internal/model/taskstate"
 	"satld/internal/model/volumeapi"
 	"satld/orchestrator"
@@ -196,7 +197,7 @@ func (c *Catalog) ask(ctx context.Context, nodeID, host string) (volumes []volum
 // addWaiter adds a task to the volume that it waits for, if it waits for one.
 func addWaiter(volumes []volumeapi.Volume, t *api.Task) []volumeapi.Volume {
 	name, reason := orchestrator.VolumeWait(t)
-	if name == "" || path.IsAbs(name) { // a directory is no volume
+	if name == "" || path.IsAbs(name) || fixedaddr.IsName(name) { // these are no volumes
 		return volumes
 	}
 	waiter := volumeapi.VolumeWaiter{TaskID: t.ID, Name: t.ServiceAnnotations.Name + "." + objects.SlotKey(t), Reason: reason}

@@ -5,10 +5,13 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"os"
 	"strings"
 
 	"satld/image"
+	"satld/internal/host/dnssockets"
 	"satld/internal/host/registries"
 	"satld/jail"
 	"satld/network"
@@ -50,7 +53,13 @@ func openHost(ctx context.Context, cfg Config, log *slog.Logger, openRedirector 
 	if err = jail.CheckRuntime(cfg.Runtime); err != nil {
 		return nil, err
 	}
-	if h.networks, err = network.Open(ctx, cfg.networks(log)); err != nil {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, fmt.Errorf("find this program: %w", err)
+	}
+	networks := cfg.networks(log)
+	networks.JailHelper = []string{self, dnssockets.JailCommand}
+	if h.networks, err = network.Open(ctx, networks); err != nil {
 		return nil, err
 	}
 	if h.registries, err = cfg.registries(); err != nil {

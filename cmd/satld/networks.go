@@ -71,7 +71,7 @@ func subnets(networks *network.Manager) []redirect.Subnet { return subnetsOf(net
 
 func subnetsOf(networks []network.Network) []redirect.Subnet {
 	var out []redirect.Subnet
-	for _, n := range networks {
+	for _, n := range network.Bridged(networks) {
 		s := redirect.Subnet{Bridge: n.Bridge, Prefix: n.Subnet, Internal: n.Internal, BridgeAddr: n.Gateway, Tunnel: n.VNI != 0}
 		if n.Encrypted {
 			s.Underlay = network.InnerPool

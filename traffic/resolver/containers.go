@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"satld/internal/host/jailhelper"
 	"satld/internal/util/loop"
 	"satld/network"
 	"satld/traffic/dns"
@@ -87,12 +88,10 @@ func retryInUse(ctx context.Context, open func() (sockets, error)) (sockets, err
 	}
 }
 
-var errTimeLimit = errors.New("not done within the time limit")
-
 // retryLate gives an overloaded host more attempts, because a failed task would pause an update.
 func retryLate(open func() (sockets, error)) (s sockets, err error) {
 	for range 3 {
-		if s, err = open(); !errors.Is(err, errTimeLimit) {
+		if s, err = open(); !errors.Is(err, jailhelper.ErrTimeLimit) {
 			break
 		}
 	}
@@ -114,7 +113,7 @@ func clientOf(c Container, networks Networks) dns.Client {
 	first, _ := networks.Get(at[0].NetworkID) // internal networks come last
 	out := dns.Client{Asker: at[0].Addr.Addr(), Internal: first.Internal}
 	isOurs := func(server netip.Addr) bool {
-		return server == Addr || slices.ContainsFunc(at, func(a network.Attachment) bool { return a.Gateway == server })
+		return server == Addr || slices.ContainsFunc(at, func(a network.Attachment) bool { return a.Gateway == server && !a.LAN })
 	}
 	if len(c.Upstreams) == 0 || isOurs(c.Upstreams[0]) {
 		return out
@@ -137,7 +136,7 @@ func reaches(server netip.Addr, at []network.Attachment, internal bool, networks
 	case slices.ContainsFunc(at, func(a network.Attachment) bool { return a.Addr.Contains(server) || a.Addr6.Contains(server) }):
 		return true
 	}
-	return !internal && (dialsInside || !slices.ContainsFunc(networks.List(), func(n network.Network) bool {
+	return !internal && (dialsInside || !slices.ContainsFunc(network.Bridged(networks.List()), func(n network.Network) bool {
 		return n.Subnet.Contains(server) || n.Subnet6.Contains(server)
 	}))
 }

@@ -9,10 +9,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"satld/internal/host/jailhelper"
 )
 
 func TestOnlyTimeLimitsAreRetried(t *testing.T) {
-	for _, results := range [][]error{{errTimeLimit, nil}, {fs.ErrPermission}, {errTimeLimit, errTimeLimit, errTimeLimit}} {
+	for _, results := range [][]error{{jailhelper.ErrTimeLimit, nil}, {fs.ErrPermission}, {jailhelper.ErrTimeLimit, jailhelper.ErrTimeLimit, jailhelper.ErrTimeLimit}} {
 		calls := 0
 		_, err := retryLate(func() (sockets, error) { calls++; return nil, results[calls-1] })
 		if calls != len(results) || !errors.Is(err, results[calls-1]) {

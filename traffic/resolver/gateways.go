@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"satld/internal/host/dnssockets"
+	"satld/network"
 	"satld/traffic/dns"
 )
 
@@ -22,7 +23,7 @@ func (r *Resolver) UpdateGateways(ctx context.Context) (err error) {
 	r.settingGateways.Lock()
 	defer r.settingGateways.Unlock()
 	clients := make(map[netip.Addr]dns.Client)
-	for _, n := range r.cfg.Networks.List() {
+	for _, n := range network.Bridged(r.cfg.Networks.List()) {
 		clients[n.Gateway] = dns.Client{Subnet: n.Subnet, Internal: n.Internal}
 	}
 	r.gateways.Store(&clients)

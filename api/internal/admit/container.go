@@ -70,7 +70,7 @@ func (k *Checker) Container(ctx context.Context, in container.CreateRequest, pla
 	}
 	req.Config, req.HostConfig = config, host
 	req.Endpoints, err = k.endpoints(ctx, config, host, in.NetworkingConfig)
-	return req, warnings, err
+	return req, append(warnings, k.lanPortWarnings(host, req.Endpoints)...), err
 }
 
 // admitRun checks the options of a new container. It refuses unsupported options, and

@@ -3,6 +3,7 @@
 package admit
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net"
@@ -153,6 +154,9 @@ func (k *Checker) resolve(ctx context.Context, mode container.NetworkMode, confi
 			if ep != nil && ep.MacAddress != "" {
 				return nil, fault.Invalid("conflicting options: mac-address and the network mode")
 			}
+			if addr := fixedIn(ep); addr != "" {
+				return nil, fault.Invalid("conflicting options: the container shares another's network, so it cannot have the address %s: %s", addr, forAnAddress)
+			}
 			if other := container.NetworkMode(name); other == mode || other.IsContainer() && mode.IsContainer() {
 				delete(wanted, name)
 			}
@@ -194,9 +198,28 @@ func (k *Checker) resolve(ctx context.Context, mode container.NetworkMode, confi
 	return out, nil
 }
 
+// forAnAddress ends the refusal of a fixed address in a network that has none.
+const forAnAddress = "publish its ports on an address of the host, as in `-p 192.0.2.20:80:80`, or give it an address of its own in a network such as `" + lanExample + "`"
+
+// fixedIn returns an address that a client's settings, which may be nil, ask for, or "".
+func fixedIn(ep *dockernet.EndpointSettings) string {
+	if ep == nil || ep.IPAMConfig == nil {
+		return ""
+	}
+	return cmp.Or(ep.IPAMConfig.IPv4Address, ep.IPAMConfig.IPv6Address, strings.Join(ep.IPAMConfig.LinkLocalIPs, ", "))
+}
+
 // Endpoint returns the endpoint for a client's settings, which may be nil. It refuses those
 // that are not supported.
-func Endpoint(n networkops.Joinable, ep *dockernet.EndpointSettings) (e executor.Endpoint, err error) {
+func Endpoint(n networkops.Joinable, ep *dockernet.EndpointSettings) (executor.Endpoint, error) {
+	e, err := endpointOf(n, ep)
+	if err == nil && n.OnLAN() && !n.Range.IsValid() && !e.Wanted.IsValid() {
+		err = needsAddress(n.Network, "give the container one with --ip")
+	}
+	return e, err
+}
+
+func endpointOf(n networkops.Joinable, ep *dockernet.EndpointSettings) (e executor.Endpoint, err error) {
 	e.NetworkID = n.ID
 	if ep == nil {
 		return e, nil

@@ -5,7 +5,6 @@ package admit
 import (
 	"cmp"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -50,6 +49,9 @@ func (k *Checker) Network(req *dockernet.CreateRequest) (*api.Network, network.N
 		}
 		wanted.MTU, wanted.CarrierMTU, wanted.Encrypted = 0, wanted.MTU, swarmspec.IsEncrypted(stored)
 	}
+	if wanted.OnLAN() {
+		return stored, wanted, k.checkLANOverlap(wanted)
+	}
 	if err := wanted.CheckMTU(); err != nil {
 		return stored, wanted, fault.Invalid("invalid network option %s: %v", swarmspec.MTUOption, err)
 	}
@@ -73,12 +75,17 @@ func (k *Checker) networkRequest(req *dockernet.CreateRequest) error {
 		return fault.Forbidden("only one instance of %q network is allowed", req.Driver)
 	}
 	scope := map[string]string{"": networkops.ScopeLocal, "bridge": networkops.ScopeLocal, "overlay": networkops.ScopeSwarm}[req.Driver]
+	if req.Driver == swarmspec.LANDriver {
+		scope, req.Scope = networkops.ScopeSwarm, "" // Docker has it in both scopes
+	}
 	switch {
+	case req.Driver == "ipvlan":
+		return fault.NotSupported("network driver \"ipvlan\" is not supported: for an address on the LAN, use macvlan, as in `%s`", lanExample)
 	case scope == "":
-		return fault.NotSupported("network driver %q is not supported: use bridge or overlay", req.Driver)
+		return fault.NotSupported("network driver %q is not supported: use bridge, overlay or macvlan", req.Driver)
 	case req.Scope != "" && req.Scope != scope:
 		return fault.Invalid("invalid scope %q: networks of driver %s have scope %s", req.Scope, req.Driver, scope)
-	case req.Ingress && scope != networkops.ScopeSwarm:
+	case req.Ingress && req.Driver != "overlay":
 		return fault.Forbidden("ingress network can only be global scope network")
 	case req.Ingress && req.Attachable:
 		return fault.Invalid("ingress network cannot be attachable")
@@ -92,11 +99,19 @@ func (k *Checker) networkRequest(req *dockernet.CreateRequest) error {
 	if err := defaultIPv6(req); err != nil {
 		return err
 	}
+	if scope == networkops.ScopeSwarm {
+		if err := moveIPAMOptions(req); err != nil {
+			return err
+		}
+	}
 	if err := admitIPv6(req); err != nil {
 		return err
 	}
-	if req.Driver == "overlay" {
+	switch req.Driver {
+	case "overlay":
 		return admitOverlay(req)
+	case swarmspec.LANDriver:
+		return k.admitLAN(req)
 	}
 	return admitIPAM(req.IPAM)
 }
@@ -113,8 +128,8 @@ func admitOverlay(req *dockernet.CreateRequest) error {
 	}
 	if req.IPAM != nil {
 		for _, c := range req.IPAM.Config {
-			if c.IPRange != "" || len(c.AuxAddress) > 0 {
-				return fault.NotSupported("IP ranges and auxiliary addresses are not supported in overlay networks")
+			if c.IPRange != "" {
+				return fault.NotSupported("IP ranges are not supported in overlay networks")
 			}
 		}
 	}
@@ -141,8 +156,7 @@ func admitIPAM(ipam *dockernet.IPAM) error {
 // defaultIPv6 sets EnableIPv6 if a request asks for IPv6 in another way. `docker stack deploy`
 // cannot send that field, only options and subnets.
 func defaultIPv6(req *dockernet.CreateRequest) error {
-	enabled := req.Driver == "overlay" && req.IPAM != nil &&
-		slices.ContainsFunc(req.IPAM.Config, func(c dockernet.IPAMConfig) bool { return swarmspec.IsIPv6(c.Subnet) })
+	enabled := req.Driver != "bridge" && hasSubnet(req, true)
 	if value, ok := req.Options[swarmspec.OptionIPv6]; ok {
 		var err error
 		if enabled, err = strconv.ParseBool(value); err != nil {

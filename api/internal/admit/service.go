@@ -29,12 +29,16 @@ import (
 // Service checks a spec, fills in defaults, resolves its networks, and converts it for
 // the store. current is the service to update, nil at creation.
 func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current *api.Service) (*api.ServiceSpec, Result, error) {
+	ofAddresses, err := k.admitAddresses(spec, nil)
+	if err != nil {
+		return nil, Result{}, err
+	}
 	overruled := k.ApplyPreset(spec, current)
 	admitted, err := SpecWith(spec, k.Images)
 	if err != nil {
 		return nil, Result{}, err
 	}
-	admitted.Warnings = append(admitted.Warnings, overruled...)
+	admitted.Warnings = slices.Concat(admitted.Warnings, overruled, ofAddresses)
 	if spec.Labels[orchestrator.LabelAfter] != "" {
 		if err := admitStartOrder(spec, k.serviceLabelsByName()); err != nil {
 			return nil, Result{}, inStack(spec, err)
@@ -78,11 +82,16 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 
 // Preview returns a spec as Service would convert it, and changes nothing. Networks that do not exist yet keep their names.
 func (k *Checker) Preview(spec *swarm.ServiceSpec, current *api.Service) (next *api.ServiceSpec, warnings []string, err error) {
+	ofAddresses, err := k.admitAddresses(spec, nil)
+	if err != nil {
+		return nil, nil, err
+	}
 	k.ApplyPreset(spec, current)
 	admitted, err := SpecWith(spec, k.Images)
 	if err != nil {
 		return nil, nil, err
 	}
+	admitted.Warnings = append(admitted.Warnings, ofAddresses...)
 	attachments := taskNetworks(spec)
 	for i, at := range attachments {
 		if n, err := k.Networks.Find(at.Target, ""); err == nil {

@@ -63,21 +63,27 @@ func (k *Checker) Together(specs []swarm.ServiceSpec) *Checker {
 // Stack returns an error if the networks and services of a stack could not all be created.
 // It stores nothing.
 func (k *Checker) Stack(stack satl.Stack) error {
-	planned := make(map[string]bool)
+	planned := make(map[string]*api.Network)
 	for _, n := range stack.Networks {
-		planned[n.Name] = true
+		planned[n.Name] = nil
 		if _, err := k.Networks.Find(n.Name, ""); err == nil {
 			continue // `stack deploy` uses it as it is
 		}
-		if _, _, err := k.Network(&n); err != nil {
+		stored, _, err := k.Network(&n)
+		if err != nil {
 			return fmt.Errorf("networks.%s: %w", strings.TrimPrefix(n.Name, n.Labels[stackLabel]+"_"), err)
 		}
+		planned[n.Name] = stored
 	}
-	ports, others := k.publishedByOthers(stack), k.Together(stack.Services).serviceLabelsByName()
+	together := k.Together(stack.Services)
+	ports, others := k.publishedByOthers(stack), together.serviceLabelsByName()
 	dependents := k.dependents(stack.Services...)
 	var specs []*api.ServiceSpec
 	for i := range stack.Services {
 		spec := &stack.Services[i]
+		if _, err := together.admitAddresses(spec, planned); err != nil {
+			return err
+		}
 		k.ApplyPreset(spec, nil)
 		if _, err := Spec(spec); err != nil {
 			return err
@@ -97,7 +103,7 @@ func (k *Checker) Stack(stack satl.Stack) error {
 		}
 		specs = append(specs, converted)
 		for _, n := range spec.TaskTemplate.Networks {
-			if planned[n.Target] {
+			if _, declared := planned[n.Target]; declared {
 				continue
 			}
 			found, err := k.Networks.Find(n.Target, "")

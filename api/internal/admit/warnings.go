@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/docker/docker/api/types/swarm"
@@ -13,6 +14,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/model/facts"
+	"satld/internal/model/fixedaddr"
 	"satld/internal/model/traits"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -76,11 +78,14 @@ func resourceWarning(spec *swarm.ServiceSpec) string {
 	return fmt.Sprintf("service %s reserves generic resources, which no node of satld offers: its tasks stay pending", spec.Name)
 }
 
-// driverOptsWarning warns about options for a network's driver. The overlay driver has none for
-// single services, as in Docker.
+// driverOptsWarning warns about options for a network's driver. Only those with fixed addresses
+// have an effect on single services.
 func driverOptsWarning(spec *swarm.ServiceSpec) string {
 	for _, n := range spec.TaskTemplate.Networks {
 		for option := range n.DriverOpts {
+			if slices.Contains(fixedaddr.Options, option) {
+				continue
+			}
 			return fmt.Sprintf("service %s: driver options of its networks, such as %s, have no effect", spec.Name, option)
 		}
 	}

@@ -120,7 +120,7 @@ func TestNetworkRefusals(t *testing.T) {
 		`{"Name":"a/b","Driver":"overlay"}`: {400, "invalid network name"},
 		`{"Name":"host"}`:                   {403, "pre-defined network"},
 		`{"Name":"satl0"}`:                  {403, "pre-defined network"},
-		`{"Name":"x","Driver":"macvlan"}`:   {501, `network driver "macvlan"`},
+		`{"Name":"x","Driver":"weave"}`:     {501, `network driver "weave"`},
 		`{"Name":"x","Ingress":true}`:       {403, "ingress network can only be global scope network"},
 		`{"Name":"x","Driver":"overlay","Ingress":true,"Attachable":true}`:                                     {400, "ingress network cannot be attachable"},
 		`{"Name":"x","ConfigOnly":true}`:                                                                       {501, "configuration-only"},

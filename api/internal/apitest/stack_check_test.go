@@ -18,7 +18,7 @@ func TestStackCheck(t *testing.T) {
 	for _, c := range []struct{ name, networks, services, want string }{
 		{"valid", `{"Name":"shop_back","Driver":"overlay"}`, service(web, port) + "," + service(db, "}"), ""},
 		{"log driver", `{"Name":"shop_back","Driver":"overlay"}`, service(web, "}") + "," + service(db, `,"LogDriver":{"Name":"pigeon"}}`), `services.db.logging: logger: no log driver named 'pigeon'`},
-		{"network driver", `{"Name":"shop_back","Driver":"macvlan","Labels":{"com.docker.stack.namespace":"shop"}}`, service(web, "}"), `networks.back: network driver \"macvlan\"`},
+		{"network driver", `{"Name":"shop_back","Driver":"weave","Labels":{"com.docker.stack.namespace":"shop"}}`, service(web, "}"), `networks.back: network driver \"weave\"`},
 		{"missing network", ``, service(web, "}"), `services.web.networks: network shop_back not found`},
 		{"port of another service", `{"Name":"shop_back","Driver":"overlay"}`, service(web, strings.Replace(port, "8081", "8080", 1)), `services.web.ports: port '8080' is already in use by service 'old'`},
 		{"port of the same stack", `{"Name":"shop_back","Driver":"overlay"}`, service(web, port) + "," + service(db, port), `services.db.ports: port '8081' is already in use by service 'shop_web'`},

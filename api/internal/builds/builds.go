@@ -151,6 +151,8 @@ func (h *Handler) network(ctx context.Context, mode string) (string, error) {
 		return "", err
 	case n.Host || n.ID == network.NoneID:
 		return n.Name, nil
+	case n.OnLAN():
+		return "", fault.NotSupported("macvlan network %s is not supported for builds: use a bridge network, host or none", n.Name)
 	case n.Bridge == "" || n.VNI != 0:
 		return "", fault.NotSupported("overlay network %s is not supported for builds: use a bridge network, host or none", n.Name)
 	}

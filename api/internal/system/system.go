@@ -153,7 +153,7 @@ func (h *Handler) info(w http.ResponseWriter, r *http.Request) error {
 		Images: len(h.Images.List()),
 		Driver: h.Images.Driver(""), DriverStatus: [][2]string{{"Root Dir", h.Root}}, DockerRootDir: h.Root,
 		Plugins: system.PluginsInfo{
-			Volume: []string{volume.Driver}, Network: []string{"bridge", "host", "null", "overlay"}, Log: executor.LogDrivers(),
+			Volume: []string{volume.Driver}, Network: []string{"bridge", "host", "macvlan", "null", "overlay"}, Log: executor.LogDrivers(),
 		},
 		MemoryLimit: h.Host.Limits, CPUCfsPeriod: h.Host.Limits, CPUCfsQuota: h.Host.Limits, PidsLimit: h.Host.Limits,
 		SwapLimit: can.Swap, OomKillDisable: can.OOMKillDisable, CPUShares: can.CPUShares, CPUSet: can.CPUSet,

@@ -3,104 +3,100 @@
 package compose
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
-	"github.com/docker/docker/api/types/swarm"
-	"github.com/sirupsen/logrus"
+
+	"satld/internal/model/fixedaddr"
 )
 
-// CheckFixedAddresses returns an error if a service resolves names through the fixed address of another. Tasks do not
-// get fixed addresses, so it would reach the wrong service and still look healthy. Uses that may be harmless get a
-// warning. So do those that are deployed already, because a running project must accept updates.
-func (p *Project) CheckFixedAddresses(deployed []swarm.Service) error {
-	owners := p.fixedAddresses()
-	var errs []error
-	for _, name := range p.model.ServiceNames() {
-		existing := deployedAddresses(deployed, p.Name+"_"+name)
-		for _, use := range addressUses(p.model.Services[name]) {
-			for _, addr := range addressesIn(use.values) {
-				owner, fixed := owners[addr]
-				if !fixed {
-					continue
-				}
-				problem := fmt.Errorf("services.%s.%s: %s does not lead to service %s, because services get no fixed addresses: %s", name, use.key, addr, owner, use.advice)
-				if use.resolves && owner != name && !slices.Contains(existing, addr) {
-					errs = append(errs, problem)
-				} else {
-					logrus.Warn(problem)
-				}
-			}
-		}
-	}
-	return errors.Join(errs...)
-}
+const lanDriver = "macvlan"
 
-// fixedAddresses returns the services of all profiles by the addresses that they ask for.
-func (p *Project) fixedAddresses() map[netip.Addr]string {
-	owners := make(map[netip.Addr]string)
-	services := p.model.AllServices()
-	for _, name := range slices.Sorted(maps.Keys(services)) {
-		for _, n := range services[name].Networks {
-			if n == nil {
+// reserveAddresses makes the fixed addresses of all profiles auxiliary addresses of their networks. Nodes and other
+// services get their addresses first, and would otherwise take them.
+func (p *Project) reserveAddresses() {
+	for service, s := range p.model.AllServices() {
+		for name, attachment := range s.Networks {
+			if attachment == nil {
 				continue
 			}
-			for _, addr := range addressesIn([]string{n.Ipv4Address, n.Ipv6Address}) {
-				owners[addr] = name
+			addr, err := netip.ParseAddr(attachment.Ipv4Address)
+			if err != nil {
+				continue // there is none, or the daemon refuses it
+			}
+			for _, pool := range p.model.Networks[name].Ipam.Config {
+				reserve(pool, service, addr)
 			}
 		}
 	}
-	return owners
 }
 
-// addressUse is a key of a service whose values can contain addresses.
-type addressUse struct {
-	key      string
-	values   []string
-	resolves bool // the container's resolver uses it, whatever its program does
-	advice   string
-}
-
-func addressUses(s types.ServiceConfig) []addressUse {
-	const byName = "use the service's name"
-	return []addressUse{
-		{"dns", s.DNS, true, "publish its port 53 and name the node's address, or remove the entry"},
-		{"extra_hosts", s.ExtraHosts.AsList(" "), true, "give it that name in the aliases of its network"},
-		{"environment", s.Environment.ToMapping().Values(), false, byName},
-		{"entrypoint", s.Entrypoint, false, byName},
-		{"command", s.Command, false, byName},
+func reserve(pool *types.IPAMPool, service string, addr netip.Addr) {
+	if subnet, err := netip.ParsePrefix(pool.Subnet); err != nil || !subnet.Contains(addr) {
+		return
 	}
+	if pool.AuxiliaryAddresses == nil {
+		pool.AuxiliaryAddresses = types.Mapping{}
+	}
+	pool.AuxiliaryAddresses["services."+service] = addr.String()
 }
 
-// deployedAddresses returns the name servers and extra hosts that a service has in the cluster.
-func deployedAddresses(deployed []swarm.Service, name string) []netip.Addr {
-	i := slices.IndexFunc(deployed, func(s swarm.Service) bool { return s.Spec.Name == name })
-	if i < 0 {
-		return nil
+// addressesAsOptions turns the addresses that a stack file cannot express into driver options, which the daemon reads.
+func addressesAsOptions(file mapping) {
+	networks, _ := file["networks"].(mapping)
+	each(file, "services.*."+fixedaddr.OptionMAC, func(service mapping, key, _ string) {
+		if name := networkForMAC(service, networks); name != "" {
+			section(section(service, "networks"), name)[key] = service[key]
+			delete(service, key)
+		}
+	})
+	for _, key := range fixedaddr.Options {
+		each(file, "services.*.networks.*."+key, func(attachment mapping, key, _ string) {
+			section(attachment, "driver_opts")[key] = attachment[key]
+			delete(attachment, key)
+		})
 	}
-	c := deployed[i].Spec.TaskTemplate.ContainerSpec
-	if c.DNSConfig == nil {
-		return addressesIn(c.Hosts)
-	}
-	return addressesIn(slices.Concat(c.Hosts, c.DNSConfig.Nameservers))
-}
-
-// addressLike matches what may be an IPv4 or IPv6 address.
-var addressLike = regexp.MustCompile(`\d+(\.\d+){3}|[[:xdigit:]]*(:[[:xdigit:]]*){2,}`)
-
-// addressesIn returns the IP addresses in some texts, each once.
-func addressesIn(texts []string) (addrs []netip.Addr) {
-	for _, text := range addressLike.FindAllString(strings.Join(texts, " "), -1) {
-		if addr, err := netip.ParseAddr(text); err == nil {
-			addrs = append(addrs, addr)
+	for name := range networks {
+		network, _ := networks[name].(mapping)
+		keys := []string{"aux_addresses"}
+		if network["driver"] == lanDriver {
+			keys = append(keys, "gateway", "ip_range")
+		}
+		for _, key := range keys {
+			each(network, "ipam.config.*."+key, func(pool mapping, key, _ string) { moveToOption(network, pool, key) })
 		}
 	}
-	slices.SortFunc(addrs, netip.Addr.Compare)
-	return slices.Compact(addrs)
+}
+
+// networkForMAC returns the network to which the key mac_address of a service applies: the first that may be on a LAN, or "".
+func networkForMAC(service, networks mapping) string {
+	own, _ := service["networks"].(mapping)
+	for _, name := range slices.Sorted(maps.Keys(own)) {
+		if n, _ := networks[name].(mapping); n["driver"] == lanDriver || n["external"] == true && n["name"] != "host" && n["name"] != "bridge" {
+			return name
+		}
+	}
+	return ""
+}
+
+// moveToOption adds the value of a key of an address pool to the network's driver option of that name.
+func moveToOption(network, pool mapping, key string) {
+	values := []string{fmt.Sprint(pool[key])}
+	if named, ok := pool[key].(mapping); ok {
+		if strings.Contains(fmt.Sprint(pool["subnet"]), ":") {
+			return // IPv6 addresses follow from IPv4 addresses, so dropUnused warns about these
+		}
+		values = nil
+		for _, name := range slices.Sorted(maps.Keys(named)) {
+			values = append(values, fmt.Sprintf("%s=%v", name, named[name]))
+		}
+	}
+	options := section(network, "driver_opts")
+	before, _ := options[key].(string)
+	options[key] = strings.Join(append(list(before), values...), ",")
+	delete(pool, key)
 }

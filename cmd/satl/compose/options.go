@@ -23,6 +23,7 @@ import (
 func (p *Project) adaptModel() error {
 	p.labelAnnotations()
 	p.spanNodes()
+	p.reserveAddresses()
 	for _, name := range p.model.ServiceNames() {
 		s := p.model.Services[name]
 		if s.Labels == nil {

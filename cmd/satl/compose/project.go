@@ -147,6 +147,7 @@ func (s *Source) loadStack(text []byte, prepare func(mapping)) (*stacktypes.Conf
 		prepare(file)
 		env = nil // the loader would fill in empty variables
 	}
+	addressesAsOptions(file)
 	unused := dropUnused(file)
 	warnings, err := asStackFile(file, env.Resolve)
 	if err != nil {

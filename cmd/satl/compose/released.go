@@ -83,3 +83,8 @@ func StackFiles(names []string, stdin io.Reader) ([][]byte, error) {
 	}
 	return texts, nil
 }
+
+// CheckFixedAddresses returns nil.
+//
+// Deprecated: services get their fixed addresses, and the daemon checks them.
+func (p *Project) CheckFixedAddresses([]swarm.Service) error { return nil }

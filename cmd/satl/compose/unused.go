@@ -17,7 +17,7 @@ import (
 // unusedKeys of a service only get a warning, if they are still in the file when it is loaded as a stack.
 var unusedKeys = slices.Concat(stacktypes.UnsupportedProperties, []string{
 	"annotations", "attach", "container_name", "cpu_shares", "develop", "mem_swappiness", "memswap_limit", "platform", "pull_policy",
-	"networks.*.ipv4_address", "networks.*.ipv6_address", "networks.*.priority", "networks.*.gw_priority", "networks.*.mac_address",
+	"networks.*.priority", "networks.*.gw_priority",
 	"volumes.*.volume.labels", "volumes.*.bind.recursive",
 })
 

@@ -135,12 +135,12 @@ func hostsLines(r record.Record, at []network.Attachment) (lines []string) {
 		}
 		switch {
 		case ip != HostGateway:
-		case len(at) > 0:
-			ip = at[0].Gateway.String()
+		case network.NodeAddr(at).IsValid():
+			ip = network.NodeAddr(at).String()
 		case r.Host:
 			ip = "127.0.0.1"
 		default:
-			continue // without a network, no address leads to the host
+			continue // without a network of its node, no address leads to the host
 		}
 		lines = append(lines, strings.Trim(ip, "[]")+"\t"+name)
 	}

@@ -3,6 +3,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -118,7 +119,7 @@ func (d DNS) nameservers(r record.Record, at []network.Attachment) []string {
 	case d.Serves(r):
 		return nameserverLines(resolver.Addr.String())
 	case len(at) > 0: // one is enough: it answers for all networks of the container
-		return nameserverLines(at[0].Gateway.String())
+		return nameserverLines(cmp.Or(network.NodeAddr(at), at[0].Gateway).String())
 	}
 	return nil
 }

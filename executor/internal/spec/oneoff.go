@@ -14,6 +14,7 @@ import (
 	"satld/executor/internal/record"
 	"satld/internal/host/platform"
 	"satld/internal/model/oneoff"
+	"satld/swarmspec"
 	"satld/traffic"
 )
 
@@ -23,6 +24,9 @@ const labelOneOff = "satl.run"
 // OneOffRecord returns the record of a one-off command's container. It has the settings of a task, but not its
 // identity, ports, aliases or probes. spec is as in TaskRecord.
 func OneOffRecord(t *api.Task, spec *api.ContainerSpec, req oneoff.Request) (record.Record, error) {
+	t = t.Copy()
+	// A command is no machine on the LAN, and there may be no address for it.
+	t.Networks = slices.DeleteFunc(t.Networks, func(a *api.NetworkAttachment) bool { return a.Network != nil && swarmspec.IsLAN(a.Network) })
 	task, err := translateTask(t, spec)
 	if err != nil {
 		return record.Record{}, err

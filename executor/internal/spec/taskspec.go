@@ -23,6 +23,7 @@ import (
 
 	"satld/executor/internal/record"
 	"satld/healthcheck"
+	"satld/internal/model/fixedaddr"
 	"satld/internal/model/taskopts"
 	"satld/jail"
 	"satld/jail/seccomp"
@@ -211,9 +212,11 @@ func setNetworks(r *record.Record, t *api.Task) {
 		}
 		own = own || !a.Network.Spec.Ingress
 		e := record.Endpoint{NetworkID: a.Network.ID, Aliases: a.Aliases, Ingress: a.Network.Spec.Ingress}
-		if p, ok := swarmspec.AttachmentAddr(a); ok && swarmspec.IsOverlay(a.Network) {
+		if p, ok := swarmspec.AttachmentAddr(a); ok && swarmspec.ClusterAssigns(a.Network) {
 			e.Addr = p.Addr()
 		}
+		fixed := fixedaddr.Of(a.DriverAttachmentOpts)
+		e.Wanted, e.Wanted6, e.MAC = fixed.IPv4, fixed.IPv6, fixed.MAC
 		r.Endpoints = append(r.Endpoints, e)
 	}
 	if r.Host {

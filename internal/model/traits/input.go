@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/facts"
+	"satld/internal/model/fixedaddr"
 	"satld/internal/model/replica"
 )
 
@@ -28,6 +29,7 @@ type Spec struct {
 	Mounts          []api.Mount
 	Restart         *api.RestartPolicy
 	HostPort        uint32 // the first fixed port of mode host
+	FixedAddress    string // the first
 	PerNode         uint64 // the limit of replicas
 	JobMode         bool
 	Global          bool
@@ -98,7 +100,7 @@ func Current(tasks []*api.Task) []*api.Task {
 
 // FromTemplate reads the part of a spec that each task has.
 func FromTemplate(t *api.TaskSpec) Spec {
-	spec := Spec{Restart: t.Restart}
+	spec := Spec{Restart: t.Restart, FixedAddress: fixedaddr.First(t.Networks)}
 	if c := t.GetContainer(); c != nil {
 		spec.ContainerLabels, spec.Mounts = c.Labels, c.Mounts
 	}
@@ -146,6 +148,9 @@ func FromRequest(s *swarm.ServiceSpec) Spec {
 	}
 	if p := s.TaskTemplate.Placement; p != nil {
 		spec.PerNode = p.MaxReplicas
+	}
+	for _, n := range s.TaskTemplate.Networks {
+		spec.FixedAddress = cmp.Or(spec.FixedAddress, fixedaddr.Of(n.DriverOpts).Name())
 	}
 	if s.EndpointSpec != nil {
 		for _, p := range s.EndpointSpec.Ports {

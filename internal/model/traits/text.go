@@ -31,6 +31,8 @@ func (h Hold) String() string {
 		return "it has written to " + h.Name
 	case HostPort:
 		return "it has port " + h.Name + " of its node"
+	case FixedAddress:
+		return "it has the fixed address " + h.Name
 	case HostNetwork:
 		return "it is in its node's network"
 	case Device:

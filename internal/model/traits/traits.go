@@ -53,6 +53,7 @@ const (
 	HostNetwork
 	Device    // many take one user
 	NodeLimit // there may be no room for one more replica
+	FixedAddress
 )
 
 // Overlap says whether a task and its successor can safely run at the same time.
@@ -98,6 +99,9 @@ func Describe(spec Spec, seen Seen) Description {
 	}
 	if spec.HostPort != 0 { // no other node may have it free
 		hold(HostPort, strconv.FormatUint(uint64(spec.HostPort), 10), Never)
+	}
+	if spec.FixedAddress != "" {
+		hold(FixedAddress, spec.FixedAddress, Never)
 	}
 	if seen.HostNetwork {
 		hold(HostNetwork, "", OnOtherNodes)
@@ -154,10 +158,10 @@ func (d Description) Anchor() (Data, bool) {
 	return first(d.Data, func(data Data) bool { return data.Place == OnNode })
 }
 
-// Pinned reports whether there is an Anchor.
+// Pinned reports whether a task's successor must wait for its node: for an Anchor, or for a fixed address.
 func (d Description) Pinned() bool {
-	_, pinned := d.Anchor()
-	return pinned
+	_, anchored := d.Anchor()
+	return anchored || d.Has(FixedAddress)
 }
 
 // Roams reports whether a task writes to a volume that its successor can mount on another node.
@@ -171,8 +175,9 @@ func (d Description) Stores() bool {
 // AllowsStandIn reports whether a successor may start on any node while the task runs.
 func (d Description) AllowsStandIn() bool { return d.Overlap != Never && !d.Pinned() }
 
-// MustStopFirst reports whether a task has data that the order in its spec knows nothing of.
-func (d Description) MustStopFirst() bool { return d.Has(WritesUnnamed) }
+// MustStopFirst reports whether a task has what overrules the order in its spec: data that the user may not know of,
+// or a fixed address.
+func (d Description) MustStopFirst() bool { return d.Has(WritesUnnamed) || d.Has(FixedAddress) }
 
 // KeepsReplica reports whether the service may get a new replica.ID. One that it has outlasts any setting.
 func (d Description) KeepsReplica() bool { return d.Lifetime != JobMode && d.Order != ChosenStartFirst }

@@ -65,7 +65,7 @@ func (d Deployment) composeStack(ctx context.Context, p *compose.Project, images
 	for i, s := range deployed { // the project knows no shortened names
 		deployed[i].Spec.Name = p.Name + "_" + deploy.Key(s.Spec)
 	}
-	if err := cmp.Or(checkKeepsOptions(p, deployed), p.CheckFixedAddresses(deployed)); err != nil {
+	if err := checkKeepsOptions(p, deployed); err != nil {
 		return stack, err
 	}
 	if err := NewDaemon(d.Docker).CheckExternalVolumes(ctx, p.Stack, deployed); err != nil {

@@ -100,3 +100,14 @@ func (freeBSD) attach(s *Site, ns string, pid int) {
 	}
 	startSocketSource(s.T, ns, "jexec", fmt.Sprint(k.Jail), "/app")
 }
+
+func (freeBSD) addParent(s *Site, ns, addr string) string {
+	undoAfter(s.T, shellWords("jexec", ns, "ifconfig", "lan0", "destroy"))
+	inJail(s.T, ns, `ifconfig eth0 inet $1 -alias
+		ifconfig bridge create name lan0
+		ifconfig lan0 addm eth0 inet $1/24 up
+		route add default 10.77.0.254 || route change default 10.77.0.254`, addr)
+	return "lan0"
+}
+
+func (freeBSD) neighbour(ns, addr string) []string { return []string{"jexec", ns, "arp", "-n", addr} }
