@@ -4,8 +4,11 @@ package pf
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"satld/internal/model/portclaims"
 	"satld/traffic/redirect"
@@ -51,10 +54,26 @@ func (h hostConfig) placed(p pool) (all []pool) {
 		return []pool{p}
 	}
 	for _, a := range slices.DeleteFunc(share.Ours, netip.Addr.IsLoopback) {
-		p.to = a.String()
+		p.to, p.except = a.String(), share.TheirClients(a)
 		all = append(all, p)
 	}
 	return all
+}
+
+// clients returns the source that the pool's rules match, and declares the table that this needs.
+func (p pool) clients(tables *strings.Builder) string {
+	if len(p.except) == 0 {
+		return "any"
+	}
+	var entries []string
+	for _, prefix := range p.except {
+		entries = append(entries, prefix.String())
+	}
+	list := strings.Join(entries, ", ")
+	sum := sha256.Sum256([]byte(p.closedTable() + p.to))
+	name := fmt.Sprintf("satl_o_%x", sum[:8])
+	fmt.Fprintf(tables, "table <%s> const { %s }\n", name, list)
+	return "! <" + name + ">"
 }
 
 // publicAddrs returns the addresses that clients can use: neither gateways nor loopback addresses.

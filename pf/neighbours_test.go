@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -127,6 +128,28 @@ func TestRedirectsKeepTheirPorts(t *testing.T) {
 			if got != c.want || reported != c.reported {
 				t.Errorf("takes %q, want %q; reported: %t; with:\n%s", got, c.want, reported, c.nat)
 			}
+		}
+	}
+}
+
+func TestRedirectsKeepTheirClients(t *testing.T) {
+	h := newSharedHost(t)
+	h.nat = guarded
+	for _, from := range []string{"198.51.100.0/24", "203.0.113.7"} {
+		h.nat += "rdr pass on vtnet0 inet proto tcp from " + from + " to 192.0.2.20 port = 8080 -> 10.17.89.10 port 80\n"
+	}
+	if got := h.takes(web("10.88.0.2:80")); got != "172.16.0.1 192.0.2.1 192.0.2.20" {
+		t.Errorf("takes %q", got)
+	}
+	text := h.memory.anchors["satl/rdr"].text
+	for _, want := range []string{
+		`table <satl_o_\w+> const { 198.51.100.0/24, 203.0.113.7/32 }`,
+		`rdr on .* from ! <satl_o_\w+> to 192.0.2.20 port 8080`,
+		`block .* from ! <satl_o_\w+> to 192.0.2.20 port 8080`,
+		`rdr on .* from any to 192.0.2.1 port 8080`,
+	} {
+		if !regexp.MustCompile(want).MatchString(text) {
+			t.Errorf("no %s in:\n%s", want, text)
 		}
 	}
 }

@@ -55,7 +55,8 @@ type pool struct {
 	redirect.Pool
 	target uint16
 	addrs  []string
-	to     string // the destination that its rules match, see hostConfig.placed
+	to     string         // the destination that its rules match, see hostConfig.placed
+	except []netip.Prefix // the clients that another redirect keeps there
 }
 
 func newPool(p redirect.Pool) pool {
@@ -241,10 +242,11 @@ func rdrText(r redirect.Rules, host hostConfig, what extent) string {
 				p.filterProxied(&filter, r.Subnets)
 				continue
 			}
+			clients := p.clients(&tables)
 			fmt.Fprintf(&translation, "no rdr %s\n", p.match("<"+p.closedTable()+">"))
-			fmt.Fprintf(&translation, "%s %s%s tag %s -> <%s> port %d round-robin\n", action, on, p.match("any"), tag, p.table(), p.target)
+			fmt.Fprintf(&translation, "%s %s%s tag %s -> <%s> port %d round-robin\n", action, on, p.match(clients), tag, p.table(), p.target)
 			// Packets that were not redirected are refused.
-			fmt.Fprintf(&filter, "block return in quick on ! lo0 %s\n", p.match("any"))
+			fmt.Fprintf(&filter, "block return in quick on ! lo0 %s\n", p.match(clients))
 		}
 	}
 	isolate(&tables, &filter, r.Subnets, host)

@@ -131,7 +131,8 @@ func (h PFHost) claim(r redirect) (c portclaims.Claim, err error) {
 		clients, to = r.to, operand{value: r.target}
 	}
 	someClients := !clients.isAny() && !clients.negated
-	c.Partial = someClients || r.fromPorts != nil || r.tagged.value != "" && !r.tagged.negated
+	somePackets := r.fromPorts != nil || r.tagged.value != "" && !r.tagged.negated
+	c.Partial = someClients || somePackets
 	_, notLiteral := netip.ParseAddr(to.value)
 	switch {
 	case r.on == operand{value: "lo0"}, r.ports == nil && r.hasPorts:
@@ -145,6 +146,9 @@ func (h PFHost) claim(r redirect) (c portclaims.Claim, err error) {
 	default:
 		return c, nil // a later rule for all other ports takes only what is left
 	}
+	if someClients && !somePackets && r.ports != nil && !r.ports.negated {
+		c.Clients = literal(clients.value)
+	}
 	c.Addrs, err = h.matching(r.in, to)
 	if err == nil && r.on.value != "" && (to.isAny() || to.negated || to.value == "(self)") {
 		// Clients on an interface use its addresses.
@@ -154,6 +158,15 @@ func (h PFHost) claim(r redirect) (c portclaims.Claim, err error) {
 	}
 	c.Addrs = slices.DeleteFunc(c.Addrs, func(a netip.Addr) bool { return r.family != "" && a.Is6() != (r.family == "inet6") })
 	return c, err
+}
+
+// literal returns the address or subnet that a rule names, or an invalid prefix for anything else.
+func literal(hosts string) netip.Prefix {
+	if a, err := netip.ParseAddr(hosts); err == nil {
+		return netip.PrefixFrom(a, a.BitLen())
+	}
+	prefix, _ := netip.ParsePrefix(hosts)
+	return prefix.Masked()
 }
 
 func (o operand) isAny() bool { return o.value == "" || o == operand{value: "any"} }

@@ -23,6 +23,8 @@ type Claim struct {
 	Addrs       []netip.Addr
 	// Partial is set if the owner wants only some of the clients. It then keeps no address, or the others would lose their service.
 	Partial bool `json:",omitempty"`
+	// Clients are those that a partial claim keeps. It is invalid if they are unknown, as with a table.
+	Clients netip.Prefix `json:",omitzero"`
 }
 
 // Covers reports whether a port is in the claim's range.
@@ -32,7 +34,9 @@ func (c Claim) Covers(proto string, port uint16) bool {
 
 // Equal reports whether both are the same.
 func (c Claim) Equal(o Claim) bool {
-	return c.By == o.By && c.Proto == o.Proto && c.First == o.First && c.Last == o.Last && c.Partial == o.Partial && slices.Equal(c.Addrs, o.Addrs)
+	samePorts := c.Proto == o.Proto && c.First == o.First && c.Last == o.Last
+	sameClients := c.Partial == o.Partial && c.Clients == o.Clients
+	return c.By == o.By && samePorts && sameClients && slices.Equal(c.Addrs, o.Addrs)
 }
 
 // Report has the addresses of a node, and the claims on them.
@@ -99,9 +103,19 @@ func (r Report) Share(proto string, port uint16, published ...netip.Addr) Share 
 	return s
 }
 
-// Yields reports whether others keep an address.
+// Yields reports whether others keep an address, or some of its clients.
 func (s Share) Yields() bool {
-	return slices.ContainsFunc(s.Theirs, func(c Claim) bool { return !c.Partial })
+	return slices.ContainsFunc(s.Theirs, func(c Claim) bool { return !c.Partial || c.Clients.IsValid() })
+}
+
+// TheirClients returns the clients that others keep on one of our addresses.
+func (s Share) TheirClients(a netip.Addr) (clients []netip.Prefix) {
+	for _, c := range s.Theirs {
+		if c.Clients.IsValid() && slices.Contains(c.Addrs, a) && !slices.Contains(clients, c.Clients) {
+			clients = append(clients, c.Clients)
+		}
+	}
+	return clients
 }
 
 // Describe says who has the port on which address of a node.
@@ -109,7 +123,9 @@ func (s Share) Describe(node string) string {
 	var others []string
 	for _, c := range s.Theirs {
 		verb := "keeps it on"
-		if c.Partial {
+		if c.Clients.IsValid() {
+			verb = fmt.Sprintf("keeps it for %s on", c.Clients)
+		} else if c.Partial {
 			verb = "competes for it on"
 		}
 		others = append(others, fmt.Sprintf("%s %s %s", c.By, verb, list(c.Addrs)))

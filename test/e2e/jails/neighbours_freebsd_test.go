@@ -103,6 +103,13 @@ func TestNeighboursKeepTheirPorts(t *testing.T) {
 		expectNeighbours(conf)
 	}
 
+	forOneClient := fmt.Sprintf("rdr pass inet proto tcp from 10.67.251.2 to %s port %d -> 10.67.252.2 port 80\n", hostEnd.Addr(), port)
+	jailtest.LoadPF(t, translationLines+rdr+forOneClient+filterLine)
+	d.await("the redirect for this client", func() bool { got, _ := client.Ask(t, published(port)); return got == "redirect" })
+	jailtest.LoadPF(t, translationLines+rdr+strings.Replace(forOneClient, "251.2 ", "251.3 ", 1)+filterLine)
+	d.awaitStatus(0, "keeps it for 10.67.251.3/32")
+	d.await("an answer for another client", func() bool { return ours(hostEnd.Addr().String()) })
+
 	d.succeed("service scale --detach web=0")
 	d.await("a closed port", func() bool { return !ours(hostEnd.Addr().String()) })
 	expectNeighbours("without tasks")
@@ -121,5 +128,35 @@ func TestSkippedBridgeIsNamed(t *testing.T) {
 		d.awaitDoctor(line)
 		jailtest.LoadPF(t, "set skip on lo0\n"+translationLines+filterLine)
 		d.awaitStatus(0, "1/1")
+	}
+}
+
+// besideBastille is the pf.conf of Bastille's manual with our lines. Its ssh rules are those of jailtest.BlockByDefault.
+const besideBastille = `ext_if = "epair951a"
+set block-policy return
+scrub in on $ext_if all fragment reassemble
+set skip on lo
+table <jails> persist
+` + translationLines + `nat on $ext_if from <jails> to any -> ($ext_if:0)
+rdr-anchor "rdr/*"
+` + filterLine + `block in all
+pass out quick keep state
+antispoof for $ext_if inet
+anchor "bastille/*"
+pass in on ! $ext_if from 10.68.0.0/16
+pass in proto tcp to port ssh no state
+`
+
+func TestUpdateBesideBastille(t *testing.T) {
+	d, client := newDaemon(t, asChild), newClient(t)
+	jailtest.LoadPF(t, besideBastille)
+	const port = 18104
+	d.create(webSpec(port))
+	d.awaitStatus(0, "2/2")
+	finish := startLoad(t, client, port)
+	d.update("web")
+	finish()
+	if out, _ := d.satl("status"); strings.Contains(out, "pf.conf") {
+		t.Errorf("the status blames a ruleset that works: %s", out)
 	}
 }
