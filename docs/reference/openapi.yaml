@@ -2456,7 +2456,7 @@ components:
         - `redirect`: its probe passes on one
         - `oom-kill`: a task runs on after the kernel has killed one of its processes for memory
         - `port-unused`: nothing listens where one of several published ports leads
-        - `port-shared`: a process of a host has a published port too
+        - `port-shared`: a process of a host, or another jail, has a published port too
         - `address-missing`: no node has an address on which it publishes a port
         - `runs-apart`: it is in the host's network, but not on the node of the project's other services there
         - `clients-pinned`: they keep their connections, so tasks that were added get no requests
@@ -2715,7 +2715,7 @@ components:
         - `waiting`: for another service
         - `withdrawn`: by an operator
         - `published-port`: the task does not listen where a published port leads
-        - `port-taken`: a process of a host gets the clients of a published port
+        - `port-taken`: a process of a host, or another jail, gets the clients of a published port
         - `firewall`: another firewall of a node drops the connections to its tasks
         - `open-files`: a process of the task has used up its limit
         - `application`: the status file that the task keeps for its application is not healthy
