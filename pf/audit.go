@@ -91,10 +91,16 @@ func (r *Redirector) readMain(ctx context.Context) error {
 		return nil
 	}
 	rules, problem, err := r.findProblem(ctx)
-	if err == nil {
+	if err != nil {
+		return err
+	}
+	// During a reload, pfctl cuts its listing short and still succeeds. The next audit then reads the rules again.
+	if after, err := r.kernel.RulesVersion(ctx, ""); err != nil {
+		return fmt.Errorf("list pf rules: %w", err)
+	} else if after == version {
 		r.main = mainCheck{mainRuleset: rules, done: true, version: version, problem: problem}
 	}
-	return err
+	return nil
 }
 
 // renewReport renews Problem and the labels, and logs their changes.

@@ -106,7 +106,11 @@ func (n *neighbours) redirects(ctx context.Context, main mainRuleset, addrs []ne
 				if err != nil {
 					return nil, err
 				}
-				a = foreignAnchor{version, firewall.ParsePF(listing)}
+				if after, err := n.kernel.RulesVersion(ctx, name); err != nil {
+					return nil, err
+				} else if after == version { // see readMain
+					a = foreignAnchor{version, firewall.ParsePF(listing)}
+				}
 			}
 			anchors[name] = a
 			return a.rules, nil

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
 	"satld/internal/model/portclaims"
 	"satld/traffic/redirect"
 )
@@ -170,6 +171,26 @@ func TestRedirectsAreFollowed(t *testing.T) {
 	expect("it has stopped", "(self)")
 	h.rules += "pass in on vtnet1 inet proto tcp from any to any port = 8080 flags S/SA keep state rdr-to 10.17.89.10\n"
 	expect("the syntax of FreeBSD 15", "192.0.2.1 192.0.2.20")
+}
+
+// pfctl cuts its listing short while the rules are reloaded.
+func TestRedirectsSurviveAReload(t *testing.T) {
+	const theirs = "rdr pass on vtnet0 inet proto tcp from any to any port = 8080 -> 10.17.89.10 port 80\n"
+	h := newSharedHost(t)
+	h.nat = guarded + theirs
+	want := h.takes(web("10.88.0.2:80"))
+	run := h.Redirector.run
+	h.Redirector.run = func(ctx context.Context, c command.Command) (string, error) {
+		if !slices.Equal(c.Argv, []string{"pfctl", "-s", "nat"}) {
+			return run(ctx, c)
+		}
+		h.rules += "pass out all\n"
+		return "", nil
+	}
+	h.rules += "pass out all\n"
+	if got := h.takes(web("10.88.0.2:80")); got != want || h.Problem() != "" {
+		t.Errorf("takes %q, want %q; problem: %s", got, want, h.Problem())
+	}
 }
 
 func TestJailsKeepTheirPorts(t *testing.T) {
