@@ -84,7 +84,7 @@ func (f *Forwarder) addrsOf(p *pool) (out []netip.Addr) {
 		return nil
 	}
 	for _, a := range append([]netip.Addr{loopback, loopback6}, f.addrs...) {
-		if a.Is6() == p.key.IPv6() && (p.key.AnyHost() || a == p.key.HostIP) && (!p.private || a.IsLoopback()) {
+		if a.Is6() == p.key.IPv6() && (p.key.AnyHost() && !f.resolves(a, p.key.Published) || a == p.key.HostIP) && (!p.private || a.IsLoopback()) {
 			out = append(out, a)
 		}
 	}
@@ -92,6 +92,12 @@ func (f *Forwarder) addrsOf(p *pool) (out []netip.Addr) {
 		out = append(out, ip) // such as 127.0.0.2
 	}
 	return out
+}
+
+// resolves reports whether satld's own resolver has a port on an address, as it does on the gateways of the networks.
+func (f *Forwarder) resolves(a netip.Addr, port uint16) bool {
+	const dns = 53
+	return port == dns && slices.ContainsFunc(f.subnets, func(s redirect.Subnet) bool { return s.Gateway() == a })
 }
 
 // listen opens, updates and closes the sockets on some ports as the pools require; the caller holds the lock.
