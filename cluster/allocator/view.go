@@ -183,9 +183,9 @@ func (v *allocView) readPlaced(tx store.ReadTx) {
 
 // readDataUsers adds the tasks of the services whose data bears on the pass.
 func (v *allocView) readDataUsers(tx store.ReadTx, placements bool) {
-	own, stacks := map[string]bool{}, map[string]bool{}
+	wanted, stacks := map[string]bool{}, map[string]bool{}
 	for _, t := range filter(v.tasks, mayBeTied) {
-		own[t.ServiceID] = true
+		wanted[t.ServiceID] = true // also if that service is removed
 		if t.NodeID == "" && stackOf(t) != "" {
 			stacks[stackOf(t)] = true
 		}
@@ -195,9 +195,12 @@ func (v *allocView) readDataUsers(tx store.ReadTx, placements bool) {
 		labels := s.Spec.Annotations.Labels
 		mayShare := stacks[labels[swarmspec.LabelStack]] && mayBeTied(&api.Task{Spec: s.Spec.Task}) // see newData
 		_, hasUnnamed := v.volumes.Unnamed[replica.In(labels)]
-		if own[s.ID] || mayShare || binds && serviceHasBinds(s) || placements && hasUnnamed {
-			v.tasks = slices.AppendSeq(v.tasks, storepeek.EachTaskOf(tx, s.ID))
+		if mayShare || binds && serviceHasBinds(s) || placements && hasUnnamed {
+			wanted[s.ID] = true
 		}
+	}
+	for id := range wanted {
+		v.tasks = slices.AppendSeq(v.tasks, storepeek.EachTaskOf(tx, id))
 	}
 }
 
