@@ -220,17 +220,22 @@ func mayAwaitRepair(t *snapshot.Task) bool {
 
 // planOrphans removes the tasks of a deleted service. Those whose node is gone or
 // down are deleted at once, because nothing would report their end. One that may have created a
-// volume there stays: nothing else keeps a renamed service from creating a second one.
+// volume there stays: nothing else keeps a renamed service from creating a second one. So does one that may use
+// a fixed address, which a new service must wait for.
 func planOrphans(s *snapshot.Snapshot) (intents []intent.Intent) {
 	for _, t := range s.Tasks {
 		switch {
-		case t.NodeID != "" && t.Node == nil, view.IsDown(t.Node) && !mayCreateVolume(t):
+		case t.NodeID != "" && t.Node == nil, view.IsDown(t.Node) && !mayCreateVolume(t) && !mayUseFixedAddress(t):
 			intents = append(intents, intent.Write{Reason: "service and node were removed", Delete: snapshot.List{t}})
 		case t.DesiredState < api.TaskStateRemove:
 			intents = append(intents, intent.RemovalOf(cause.ServiceRemoved, t))
 		}
 	}
 	return intents
+}
+
+func mayUseFixedAddress(t *snapshot.Task) bool {
+	return !task.Inert(t.Task) && traits.OfTask(t.Task).Has(traits.FixedAddress)
 }
 
 // mayCreateVolume reports whether a task is starting on a node that had none of its volumes.

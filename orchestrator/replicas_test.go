@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/condition"
+	"satld/internal/model/fixedaddr"
 	"satld/internal/model/replica"
 	"satld/orchestrator/internal/intent"
 )
@@ -201,7 +202,25 @@ func TestRemoval(t *testing.T) {
 	})
 }
 
-// TestRemovalBetweenLeaders does the same for a service that was removed while
+// A new service with the same fixed address must find the task that may still use it.
+func TestRemovalKeepsTaskWithFixedAddress(t *testing.T) {
+	simulate(t, 1, func(s *sim) {
+		s.create(simSpec(1, func(spec *api.ServiceSpec) {
+			spec.Task.Networks = []*api.NetworkAttachmentConfig{{Target: "net", DriverAttachmentOpts: map[string]string{fixedaddr.OptionIPv4: "10.1.0.20"}}}
+		}))
+		s.awaitServing("v1", 1)
+		s.down("n1")
+		s.update(func(tx store.Tx) error { return store.DeleteService(tx, "web") })
+		s.await(10*time.Second, "only that task is left", func() bool {
+			tasks := s.tasks()
+			return len(tasks) == 1 && tasks[0].NodeID == "n1" && tasks[0].DesiredState == api.TaskStateRemove
+		})
+		s.update(func(tx store.Tx) error { return store.DeleteNode(tx, "n1") })
+		s.await(10*time.Second, "no task is left", func() bool { return len(s.tasks()) == 0 })
+	})
+}
+
+// TestRemovalBetweenLeaders is like TestRemoval for a service that was removed while
 // there was no leader.
 func TestRemovalBetweenLeaders(t *testing.T) {
 	simulate(t, 2, func(s *sim) {

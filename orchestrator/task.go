@@ -163,7 +163,7 @@ func VolumeWait(t *api.Task) (name, reason string) {
 		return volume.Name, reason
 	}
 	reason += "; make room there"
-	if !path.IsAbs(volume.Name) {
+	if !path.IsAbs(volume.Name) && !fixedaddr.IsName(volume.Name) {
 		reason += fmt.Sprintf(", or run `satl volume move %s NODE`", volume.Name)
 	}
 	return volume.Name, reason

@@ -35,6 +35,7 @@ type addressPool struct {
 
 	stopping map[string]bool            // IDs of the services with a task that is being stopped
 	holders  map[netip.Addr][]*api.Task // those that have not ended
+	fixed    []fixedHolder
 }
 
 // newAddressPool returns the pool of a network in which nodes and tasks have
@@ -65,6 +66,7 @@ func newAddressPool(n *api.Network, subnet netip.Prefix, nodes []*api.Node, task
 			addr, ok := a.markUsed(at, live)
 			if ok && live {
 				a.holders[addr] = append(a.holders[addr], t)
+				a.noteFixed(t, at)
 			}
 			if ok && live && t.DesiredState > api.TaskStateRunning && t.ServiceID != "" && up[t.NodeID] {
 				a.stopping[t.ServiceID] = true
@@ -200,6 +202,8 @@ func planOverlays(v allocView, claims overlayClaims, now time.Time) (p overlayPl
 		p.pools[n.ID].reserveFixed(v.services)
 		if swarmspec.IsOverlay(n) {
 			overlays = append(overlays, n)
+		} else {
+			p.pools[n.ID].noteRemovedLANs(v)
 		}
 	}
 	for _, node := range nodes {

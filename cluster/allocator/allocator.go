@@ -232,7 +232,7 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 		if len(t.Networks) == 0 {
 			t.Networks = attachments(t, s, networks)
 		}
-		if wait := takeFixed(t, cmp.Or(t.NodeID, at.nodeID), overlays.pools); wait != "" {
+		if wait := placer.takeFixed(t, cmp.Or(t.NodeID, at.nodeID), overlays.pools); wait != "" {
 			if t.Status.Err != wait {
 				t.Status.Err = wait
 				plan.tasks = append(plan.tasks, t)

@@ -159,8 +159,8 @@ func addVIPs(all overlayClaims, v allocView, holders addressHolders, now time.Ti
 		for _, c := range claims {
 			has[c.ServiceID] = has[c.ServiceID] || c.VIP
 		}
-		room, fixed := limitsOf(n, subnet), fixedIn(n.ID, v.services)
-		held := func(a netip.Addr) bool { _, is := holders[n.ID][a]; return is || fixed[a] != "" }
+		room, fixed := limitsOf(n, subnet), keptIn(n.ID, v.services)
+		held := func(a netip.Addr) bool { _, is := holders[n.ID][a]; return is || fixed[a] }
 		for _, id := range slices.Sorted(maps.Keys(v.claimants)) {
 			if s := v.claimants[id]; s.VIP && !has[id] && slices.Contains(s.Networks, n.ID) {
 				claims.AddVIP(room, id, held, now)

@@ -119,9 +119,7 @@ func placeOneOff(v allocView, s *api.Service, self string, req oneoff.Request) (
 	if only := cmp.Or(home, req.Node); only != "" {
 		candidates = []string{only}
 	}
-	roomy := filter(candidates, func(id string) bool {
-		return !diskspace.StateIsFull(swarmspec.EngineLabel(p.nodes[id], diskspace.Label))
-	})
+	roomy := filter(candidates, func(id string) bool { return !hasFullDisk(p.nodes[id]) })
 	for _, id := range slices.Concat(roomy, candidates) {
 		if refusal(t, p.nodes[id]) != "" {
 			continue
@@ -134,6 +132,10 @@ func placeOneOff(v allocView, s *api.Service, self string, req oneoff.Request) (
 	}
 	first := candidates[0]
 	return nil, fault.Conflict("no node can run a command of service %s: node %s %s", name, p.host(first), refusal(t, p.nodes[first]))
+}
+
+func hasFullDisk(n *api.Node) bool {
+	return diskspace.StateIsFull(swarmspec.EngineLabel(n, diskspace.Label))
 }
 
 // replicaFor returns the task that a one-off command runs beside, or nil. It prefers the requested node, then

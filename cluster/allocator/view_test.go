@@ -35,7 +35,7 @@ func wholeView(tx store.ReadTx) (v allocView, err error) {
 func randomService(t *rapid.T, id string) *api.Service {
 	c := &api.ContainerSpec{}
 	s := &api.Service{ID: id, Spec: api.ServiceSpec{Annotations: api.Annotations{Name: id}, Task: api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: c}}}}
-	for _, option := range rapid.SliceOfNDistinct(rapid.IntRange(0, 6), 0, 3, rapid.ID).Draw(t, "options") {
+	for _, option := range rapid.SliceOfNDistinct(rapid.IntRange(0, 7), 0, 3, rapid.ID).Draw(t, "options") {
 		switch option {
 		case 0, 1:
 			s.Spec.Task.Networks = append(s.Spec.Task.Networks, &api.NetworkAttachmentConfig{Target: fmt.Sprint("net", option)})
@@ -49,6 +49,8 @@ func randomService(t *rapid.T, id string) *api.Service {
 			c.Mounts = []api.Mount{{Type: api.MountTypeVolume, Source: "data"}}
 		case 6:
 			s.Spec.Task.Placement = &api.Placement{Platforms: []*api.Platform{{OS: "linux", Architecture: "amd64"}}}
+		case 7:
+			s.Spec.Task.Networks = append(s.Spec.Task.Networks, asksFor(rapid.SampledFrom([]string{"", "10.1.0.3", fixedIP}).Draw(t, "address"))...)
 		}
 	}
 	return s
@@ -85,7 +87,7 @@ func changeRandomly(t *rapid.T, s *store.MemoryStore, step int) error {
 		case service == nil:
 			return ignoreExisting(store.CreateService(tx, randomService(t, pick("service"))))
 		case kind == 4:
-			service.Spec = randomService(t, service.ID).Spec
+			service.PreviousSpec, service.Spec = service.Spec.Copy(), randomService(t, service.ID).Spec
 			return store.UpdateService(tx, service)
 		case kind == 5:
 			return store.DeleteService(tx, service.ID)
@@ -152,7 +154,12 @@ func TestPartialPassesAgreeWithWholeOnes(t *testing.T) {
 		changes, cancel := storewatch.Watch(s.WatchQueue())
 		defer cancel()
 		must(s.Update(func(tx store.Tx) error {
-			return errors.Join(store.CreateNetwork(tx, ingressNet()), store.CreateNetwork(tx, overlay("net0", "")), store.CreateNode(tx, &api.Node{ID: "node0"}))
+			chosen := overlay("net", fixedSubnet)
+			if rapid.Bool().Draw(t, "on a LAN") {
+				chosen = lanNet(api.IPAMConfig{Subnet: fixedSubnet, Range: "10.1.0.0/29"})
+			}
+			return errors.Join(store.CreateNetwork(tx, ingressNet()), store.CreateNetwork(tx, overlay("net0", "")), store.CreateNetwork(tx, chosen),
+				store.CreateNode(tx, &api.Node{ID: "node0"}))
 		}))
 		a, now := New(s, defaultPool, slog.New(slog.DiscardHandler)), time.Unix(1e9, 0)
 		for step := range 25 {
@@ -174,6 +181,27 @@ func TestPartialPassesAgreeWithWholeOnes(t *testing.T) {
 	})
 }
 
+// The running task has taken the volume, so the pending one must not be bound to it.
+func TestPassReadsTheTasksOfARemovedService(t *testing.T) {
+	s := store.NewMemoryStore(nil)
+	defer s.Close()
+	runs, pending := placementRow{}.task("runs", 1, 1), placementRow{}.task("pending", 2, 2)
+	runs.NodeID, runs.Status.State, pending.Status.State = "n1", api.TaskStateRunning, api.TaskStatePending
+	err := s.Update(func(tx store.Tx) error {
+		return errors.Join(store.CreateNode(tx, &api.Node{ID: "n1"}), store.CreateTask(tx, runs), store.CreateTask(tx, pending))
+	})
+	_, reportErr := (&volumestate.Leader{Store: s}).Receive(t.Context(), "n1", volumestate.Report{Volumes: []volumestate.Reported{{Name: "data"}}})
+	if err := errors.Join(err, reportErr); err != nil {
+		t.Fatal(err)
+	}
+	s.View(func(tx store.ReadTx) {
+		v, err := readAllocView(tx, defaultPool, scope{placements: true})
+		if changed := planReadOnly(v, time.Now()).tasks; err != nil || len(changed) > 0 {
+			t.Errorf("the pass changes %v, error %v", changed, err)
+		}
+	})
+}
+
 func TestAheadAgreesWithAPass(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := store.NewMemoryStore(nil)
@@ -183,7 +211,7 @@ func TestAheadAgreesWithAPass(t *testing.T) {
 		node := &api.Node{ID: "n", Description: &api.NodeDescription{Platform: &api.Platform{OS: rapid.SampledFrom([]string{"linux", "freebsd"}).Draw(t, "os")}}}
 		if err := s.Update(func(tx store.Tx) error {
 			return errors.Join(store.CreateNetwork(tx, ingressNet()), store.CreateNetwork(tx, overlay("net0", "")), store.CreateNetwork(tx, overlay("net1", "")),
-				store.CreateNode(tx, node), store.CreateService(tx, service), store.CreateTask(tx, task))
+				store.CreateNetwork(tx, overlay("net", fixedSubnet)), store.CreateNode(tx, node), store.CreateService(tx, service), store.CreateTask(tx, task))
 		}); err != nil {
 			t.Fatal(err)
 		}
