@@ -15,8 +15,8 @@ var simulatedOnly = []schedule.Op{
 	schedule.FailSlowly, schedule.Measure, schedule.BackUp,
 }
 
-// simulatedServices have an unnamed volume, change their name, or need the preset.
-var simulatedServices = []string{schedule.Cache, schedule.FirstName, schedule.SecondName, schedule.Members}
+// simulatedServices have an unnamed volume, change their name, need the preset, or have a fixed address.
+var simulatedServices = []string{schedule.Cache, schedule.FirstName, schedule.SecondName, schedule.Members, schedule.Fixed}
 
 // simulatedApp reports whether a setting names an application that the tasks of this package cannot play.
 func simulatedApp(c schedule.Setting) bool {

@@ -7,25 +7,46 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 
 	"github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/api/types/swarm"
 
+	"satld/internal/model/fixedaddr"
 	"satld/test/internal/schedule"
 )
 
 // NetworkName returns that of a service's overlay network.
 func NetworkName(s schedule.Service) string { return fmt.Sprint("net", s[schedule.Network]) }
 
+// chosenSubnet is that of schedule.SubnetNetwork.
+var chosenSubnet = netip.MustParsePrefix("10.77.0.0/24")
+
+// FixedAddress returns the address that a service asks for. It is invalid if there is none.
+func FixedAddress(s schedule.Service) netip.Addr {
+	if !s.Has(schedule.Address) {
+		return netip.Addr{}
+	}
+	addr := chosenSubnet.Addr().As4()
+	addr[3] = byte(s[schedule.Address])
+	return netip.AddrFrom4(addr)
+}
+
 // attach adds the network, secret and config that a service's settings name to its template.
 func (o *Operator) attach(ctx context.Context, t *swarm.TaskSpec, s schedule.Service) error {
 	if s.Has(schedule.Network) {
-		name := NetworkName(s)
-		id, err := o.ensure(ctx, "/networks/", name, network.CreateRequest{Name: name, CreateOptions: network.CreateOptions{Driver: "overlay"}})
+		name, options := NetworkName(s), network.CreateOptions{Driver: "overlay"}
+		if s[schedule.Network] == schedule.SubnetNetwork {
+			options.IPAM = &network.IPAM{Config: []network.IPAMConfig{{Subnet: chosenSubnet.String()}}}
+		}
+		id, err := o.ensure(ctx, "/networks/", name, network.CreateRequest{Name: name, CreateOptions: options})
 		if err != nil {
 			return err
 		}
 		t.Networks = []swarm.NetworkAttachmentConfig{{Target: id}}
+		if addr := FixedAddress(s); addr.IsValid() {
+			t.Networks[0].DriverOpts = map[string]string{fixedaddr.OptionIPv4: addr.String()}
+		}
 	}
 	if !s.Has(schedule.Files) {
 		return nil

@@ -62,7 +62,7 @@ func (o *Operator) spec(name string, s schedule.Service) swarm.ServiceSpec {
 	}
 	if s.Has(schedule.StopFirst) {
 		update.Order = swarm.UpdateOrderStopFirst
-	} else if s.Has(schedule.Unnamed) && s.Has(schedule.Preset) {
+	} else if (s.Has(schedule.Unnamed) || s.Has(schedule.Address)) && s.Has(schedule.Preset) {
 		update.Order = ""
 	}
 	if s[schedule.Preset] >= schedule.PresetWithTimes {

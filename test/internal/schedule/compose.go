@@ -60,6 +60,47 @@ func (g *generator) addMembers() {
 	g.addService(Members, settings, Update, Update, Drain, Drain, Scale, Fail, Hang)
 }
 
+// fixedAddresses are so low that other tasks would soon get them.
+var fixedAddresses = []int{7, 9}
+
+// addFixed adds a service with an Address. The first two services join its network in the place of their first one.
+func (g *generator) addFixed() {
+	for _, step := range g.Steps {
+		if i := slices.Index(step.Settings, Setting{Network, 1}); i >= 0 && slices.Contains(Services[:2], step.Service) {
+			step.Settings[i].Value = SubnetNetwork
+		}
+	}
+	order := pick(g, Setting{StopFirst, 1}, Setting{StopFirst, 0}, Setting{Preset, PresetRules}) // the address overrules start-first
+	settings := []Setting{{Network, SubnetNetwork}, {Address, fixedAddresses[0]}, order, {App, pick(g, Good, Slow)}, {Compose, 1}}
+	ops := []Op{Update, Update, Drain, Remove, Run, BackUp}
+	if g.Managers+g.Workers > 1 {
+		ops = append(ops, Unplug, Unplug, Reboot, PowerOff, Leave, Lose)
+	}
+	g.addService(Fixed, settings, ops...)
+}
+
+// stepForFixed draws a step for addFixed. Faults meet the node that has the address.
+func (g *generator) stepForFixed(op Op) Step {
+	step := Step{Op: op, Service: Fixed}
+	switch {
+	case op == Remove: // the new service must wait for the task of the old one
+		created := g.Steps[0]
+		g.add(step, Step{Op: Wait, For: g.seconds(0.1, 15)})
+		return Step{Op: Create, Service: Fixed, Settings: slices.Clone(created.Settings)}
+	case op == Run:
+		step.Node = Node(1 + g.IntN(g.Managers))
+	case op == BackUp:
+		step.For = g.seconds(1, 13, 40)
+	case op >= Unplug && op <= Lose:
+		step.Task, step.For = 1, g.seconds(1, 4, 20, 40, 70)
+	case op == Update && g.oneIn(4):
+		step.Settings = append(g.update(Fixed), Setting{Address, pick(g, fixedAddresses...)})
+	default:
+		return g.stepFor(Fixed, op)
+	}
+	return step
+}
+
 // addService creates one more service, and puts steps for it after some of the waits. ops are drawn beside the usual ones.
 func (g *generator) addService(name string, settings []Setting, ops ...Op) {
 	steps := g.Steps
@@ -73,7 +114,12 @@ func (g *generator) addService(name string, settings []Setting, ops ...Op) {
 		}
 		g.add(g.later...)
 		g.later = nil
-		g.add(g.stepFor(name, pick(g, ops...)), Step{Op: Wait, For: g.seconds(0.1, 3, 12, 25)})
+		if op := pick(g, ops...); name == Fixed {
+			g.add(g.stepForFixed(op))
+		} else {
+			g.add(g.stepFor(name, op))
+		}
+		g.add(Step{Op: Wait, For: g.seconds(0.1, 3, 12, 25)})
 	}
 	g.add(g.later...)
 }

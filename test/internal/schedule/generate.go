@@ -135,6 +135,9 @@ func Generate(seed uint64) Schedule {
 	if seed%23 >= 20 {
 		g.addBackups()
 	}
+	if seed%37 >= 32 {
+		g.addFixed()
+	}
 	return g.Schedule
 }
 

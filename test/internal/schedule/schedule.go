@@ -32,7 +32,7 @@ type Node int
 const Leader Node = -1
 
 // Services are the names that services can have. Seeds use the first two, and the next two for a SharedVolume.
-var Services = []string{"web", "db", "c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8", "c9", "c10", Cache, FirstName, SecondName, Members}
+var Services = []string{"web", "db", "c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8", "c9", "c10", Cache, FirstName, SecondName, Members, Fixed}
 
 // Seeds give Cache an Unnamed volume. FirstName and SecondName have one stack and the same data: see Rename.
 const (
@@ -43,6 +43,9 @@ const (
 
 // Members is the service to which seeds give the Preset, three or more replicas, and data in each slot.
 const Members = "etcd"
+
+// Fixed is the service to which seeds give an Address.
+const Fixed = "dns"
 
 // DefaultDeadline is that of a drain in the manual. A Drain for this time names none.
 const DefaultDeadline = 5 * time.Minute

@@ -20,6 +20,7 @@ const (
 	Force                  // ForceUpdate
 	Port                   // added to the target port
 	Network                // the number of an overlay network
+	Address                // the last byte of its fixed address, which needs SubnetNetwork and one replica
 	Files                  // that of a secret and a config
 	HostPort               // it also publishes a port in host mode
 	Grace                  // seconds until a stop ends with SIGKILL, instead of 10
@@ -95,6 +96,9 @@ const (
 	SharedVolume // one for all such services, which form a stack. Each has one replica, and is not Stacked
 )
 
+// SubnetNetwork is the one value of Network for which the operator chooses the subnet.
+const SubnetNetwork = 3
+
 // The values of Unnamed, which say when a process writes to that volume.
 const (
 	NoUnnamed = iota
@@ -144,7 +148,7 @@ const (
 
 var fieldNames = []string{
 	Version: "version", App: "app", Readiness: "readiness", Unroute: "unroute", Volume: "volume", Attempts: "attempts", Force: "force",
-	Port: "port", Network: "network", Files: "files", Reserve: "reserve", HostPort: "host-port", Grace: "grace", Interval: "interval", Migration: "migration",
+	Port: "port", Network: "network", Address: "address", Files: "files", Reserve: "reserve", HostPort: "host-port", Grace: "grace", Interval: "interval", Migration: "migration",
 	RollBackStopFirst: "roll-back-stop-first", Spread: "spread", UpdateDelay: "update-delay", Tolerance: "tolerance", MaxDelay: "max-delay",
 	On: "on", PerNode: "per-node", Memory: "memory", Global: "global", Replicas: "replicas", StopFirst: "stop-first",
 	Parallelism: "parallelism", OnFailure: "on-failure", Canaries: "canaries", Standby: "standby", PromoteAfter: "promote-after",

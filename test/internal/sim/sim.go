@@ -47,6 +47,7 @@ const (
 	Unproven      Rule = "unproven"      // nor does a task that has not passed
 	Budget        Rule = "budget"        // MaxAttempts is not exceeded
 	OneWriter     Rule = "one-writer"    // of a volume or directory
+	OneHolder     Rule = "one-holder"    // of a fixed address
 	StaysStopped  Rule = "stays-stopped" // a Compose container that a client has stopped gets no successor
 	OneCopy       Rule = "one-copy"      // of a volume that the services of a stack share
 	KeepsData     Rule = "keeps-data"    // no task starts with an empty directory or volume in the place of its data

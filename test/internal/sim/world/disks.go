@@ -102,7 +102,7 @@ func (s *service) checkPlacement(tx store.ReadTx) {
 		s.placed[t.ID] = true
 		name := hostname(storepeek.Node(tx, t.NodeID))
 		full := slices.ContainsFunc(s.w.machines, func(m *machine) bool { return m.name.String() == name && m.knownFull() })
-		if i := slices.IndexFunc(s.w.machines, s.hasRoomOn); full && i >= 0 {
+		if i := slices.IndexFunc(s.w.machines, s.hasRoomOn); full && i >= 0 && !followsAddress(tx, t) {
 			s.w.broken(sim.HasRoom, "%s.%d goes to the full disk of %s, although %v has room", s.name, t.Slot, name, s.w.machines[i].name)
 		}
 	}

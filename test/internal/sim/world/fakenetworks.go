@@ -9,10 +9,12 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/containerd/errdefs"
 
 	"satld/internal/host/sockets"
+	"satld/internal/util/loop"
 	"satld/network"
 	"satld/test/internal/operator"
 	"satld/test/internal/promise"
@@ -52,10 +54,29 @@ func (f fakeNetworks) List() (all []network.Network) {
 	return all
 }
 
-func (f fakeNetworks) Lease(_ context.Context, id string, places []network.Place) (lease []network.Attachment, err error) {
+var errAddressInUse = fmt.Errorf("address already in use: %w", errdefs.ErrConflict)
+
+// Lease waits for a fixed address as long as network.Manager does.
+func (f fakeNetworks) Lease(ctx context.Context, id string, places []network.Place) ([]network.Attachment, error) {
+	const poll, limit = 250 * time.Millisecond, 2 * time.Minute
+	for begun := time.Now(); ; {
+		lease, err := f.lease(id, places)
+		if !errors.Is(err, errAddressInUse) || !within(limit, begun) {
+			return lease, err
+		}
+		if !loop.Sleep(ctx, poll) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (f fakeNetworks) lease(id string, places []network.Place) (lease []network.Attachment, err error) {
 	err = f.d.act(func(m *machine) error {
 		if lease = slices.Clone(m.leases[id]); lease != nil {
 			return nil
+		}
+		if slices.ContainsFunc(places, m.mustTakeTurns) {
+			return errAddressInUse
 		}
 		for _, p := range places {
 			n, ok := m.networks[p.NetworkID]

@@ -44,7 +44,8 @@ type machine struct {
 
 	saved map[*process]time.Time // when they were last in its pools before a boot, which its saved routes outlast
 
-	spec nodeSpec
+	spec    nodeSpec
+	removed time.Time // when the operator last began to remove its node by force
 
 	// When each of these was last the case.
 	asleep, woken, led, unled, unready, left, unmanaged time.Time

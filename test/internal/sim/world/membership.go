@@ -84,6 +84,7 @@ func (m *machine) loseDisk() error {
 // rejoin removes the machine's node from the cluster, and makes it a new one.
 func (m *machine) rejoin(manager bool) {
 	w := m.w
+	w.locked(func() { m.removed = time.Now() })
 	w.insist(func(ctx context.Context, leader *daemon) error { return leader.operator().RemoveNode(ctx, m.name) })
 	w.insist(func(ctx context.Context, leader *daemon) error {
 		if m.daemon.node.ClusterID() == leader.node.ClusterID() { // an earlier attempt has succeeded after all

@@ -140,6 +140,7 @@ func (p *process) symptom() promise.Symptom {
 func (p *process) start() {
 	p.started = time.Now()
 	p.m.w.logf("  %v starts at %v", p, p.addrs)
+	p.checkHolders()
 	if p.migrates != "" {
 		p.migrate()
 		return

@@ -90,7 +90,8 @@ func (s *service) leavesAlone(p *process) bool {
 		return true
 	}
 	return slices.ContainsFunc(s.specsOf(p), func(c schedule.Service) bool {
-		return c.Has(schedule.HostPort) || c.Has(schedule.StopFirst) && s.replicas() == 1 || !slices.ContainsFunc(s.w.machines, func(m *machine) bool {
+		stopsFirst := c.Has(schedule.StopFirst) || c.Has(schedule.Address)
+		return c.Has(schedule.HostPort) || stopsFirst && s.replicas() == 1 || !slices.ContainsFunc(s.w.machines, func(m *machine) bool {
 			there := count(s.running(), func(o *process) bool { return o.m == m })
 			if m.disk.freed.After(since) {
 				return false // it is full, or was when the successor came

@@ -47,7 +47,7 @@ func (s *service) rulesOutRecall(p *process) bool {
 		return true
 	}
 	return slices.ContainsFunc(s.specsOf(p), func(c schedule.Service) bool {
-		return c.AllAtOnce(s.replicas()) || slices.ContainsFunc([]schedule.Field{
+		return c.AllAtOnce(s.replicas()) || c.Has(schedule.Address) || slices.ContainsFunc([]schedule.Field{
 			schedule.Global, schedule.Volume, schedule.Unnamed, schedule.Migration, schedule.Canaries, schedule.HostPort, schedule.PerNode, schedule.Reserve,
 		}, c.Has)
 	})

@@ -75,6 +75,7 @@ func (s *service) checkStart(p *process) {
 	p.checkData()
 	p.checkCopy()
 	p.checkAddresses()
+	p.checkHasFixed()
 	s.w.readSpecs()
 	p.checkReplica()
 	p.checkBackups()
