@@ -91,6 +91,22 @@ func TestMayReplace(t *testing.T) {
 	}
 }
 
+func TestSlotOnPausedNodeHoldsNoTurn(t *testing.T) {
+	for availability, want := range map[api.NodeSpec_Availability]bool{
+		api.NodeAvailabilityActive: false, api.NodeAvailabilityPause: true, api.NodeAvailabilityDrain: true,
+	} {
+		asks, failed := taskAt(0, "n1", api.TaskStateRunning, time.Hour), stop(taskAt(0, "n2", api.TaskStateFailed, time.Hour), epoch)
+		taskstate.Update(failed, func(state *taskstate.State) { state.Stop.GrantedAt = epoch })
+		v := View{Service: serviceOf(0), Tasks: []*api.Task{asks, failed}, Nodes: upNodes("n1", "n2")}
+		v.Service.Spec.Mode = &api.ServiceSpec_Global{Global: &api.GlobalService{}}
+		v.Service.Spec.Annotations.Labels = map[string]string{LabelParallelism: "1"}
+		v.Nodes["n2"].Spec.Availability = availability
+		if may, _ := MayReplace(v, asks.ID, epoch); may != want {
+			t.Errorf("%v: may replace %t, want %t", availability, may, want)
+		}
+	}
+}
+
 // After a start-first update is rolled back, the unhealthy new task stays the newest of its slot.
 func TestRolledBackTaskHoldsNoTurn(t *testing.T) {
 	old, other := taskAt(1, "n1", api.TaskStateRunning, time.Hour), taskAt(2, "n1", api.TaskStateRunning, time.Hour)

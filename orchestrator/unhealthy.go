@@ -224,6 +224,9 @@ func stillReplacing(s *snapshot.Snapshot, t, successor *snapshot.Task) bool {
 	if t.Role != snapshot.Ended && !task.ToldToStop(t.Task) {
 		return granted(s, t) // its node has not stopped it yet
 	}
+	if successor == nil && t.Slot.NodeID != "" && !s.Accepts(t.Node) {
+		return false // a global service gets no next task on a paused node, for example
+	}
 	if successor == nil {
 		// Nothing follows it yet, or ever will.
 		return !t.State.Restart.Final() && t.Slot.Last() == t
