@@ -5,6 +5,8 @@ package network
 import (
 	"context"
 	"fmt"
+	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -67,14 +69,25 @@ func (l *ifconfigLinks) bridgeNote(ctx context.Context) []finding.Finding {
 		return []finding.Finding{lanTopic.Unchecked(err)}
 	}
 	hasBridge := slices.ContainsFunc(all, func(i bsdsys.Interface) bool { return isBridge(i) && !l.mark.owns(i) })
+	own := outwardAddr(ctx)
 	uplink := slices.IndexFunc(all, func(i bsdsys.Interface) bool {
-		return i.Up && i.Ether != "" && len(i.Inet) > 0 && !l.mark.owns(i)
+		return i.Ether != "" && slices.ContainsFunc(i.Inet, func(p netip.Prefix) bool { return p.Addr() == own })
 	})
 	if hasBridge || uplink < 0 {
 		return nil
 	}
 	bridge := freeBridge(all)
 	return []finding.Finding{lanTopic.Note("only if jails need addresses on the LAN: "+bridgeAdvice(bridge, all[uplink]), bridgeLines(bridge, all[uplink]))}
+}
+
+// outwardAddr returns the host's address on its default route. It is invalid without one. Connecting a UDP socket sends nothing.
+func outwardAddr(ctx context.Context) netip.Addr {
+	conn, err := new(net.Dialer).DialUDP(ctx, "udp4", netip.AddrPort{}, netip.AddrPortFrom(outside, 9))
+	if err != nil {
+		return netip.Addr{}
+	}
+	defer conn.Close()
+	return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
 }
 
 func freeBridge(all []bsdsys.Interface) string {
