@@ -170,9 +170,9 @@ type hostConfig struct {
 	ports   portclaims.Report
 }
 
-func (p hostConfig) equal(o hostConfig) bool {
-	samePorts := slices.Equal(p.ports.Addrs, o.ports.Addrs) && slices.EqualFunc(p.ports.Claims, o.ports.Claims, portclaims.Claim.Equal)
-	return p.group == o.group && p.local == o.local && p.retags == o.retags && slices.Equal(p.uplinks, o.uplinks) && samePorts
+func (h hostConfig) equal(o hostConfig) bool {
+	samePorts := slices.Equal(h.ports.Addrs, o.ports.Addrs) && slices.EqualFunc(h.ports.Claims, o.ports.Claims, portclaims.Claim.Equal)
+	return h.group == o.group && h.local == o.local && h.retags == o.retags && slices.Equal(h.uplinks, o.uplinks) && samePorts
 }
 
 // extent selects what rdrText returns.
