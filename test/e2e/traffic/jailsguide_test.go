@@ -18,7 +18,7 @@ func TestGuideForExistingJails(t *testing.T) {
 	page := harness.ReadTutorial(d, "guides/existing-jails.md")
 	onSite := []string{
 		"ifconfig em0", ": ifconfig", "sysrc", ": sysrc", // the site's interface has another name
-		"gateway: 192.0.2.1}", "gateway: 10.77.0.254}", "192.0.2.", "10.77.0.", "bridge0", s.parent,
+		"gateway: 192.0.2.1}", "gateway: 10.77.0.254}", "192.0.2.", "10.77.0.", "bridge0", harness.Parent,
 		"image: nginx:1", "image: app:1\n    command: /app\n    deploy: {update_config: {monitor: 1s}}",
 	}
 	s.AddAlias(0, "10.77.0.21")

@@ -58,16 +58,13 @@ networks:
 `
 
 // lanSite is a site whose client is another machine on the LAN of its nodes.
-type lanSite struct {
-	*harness.Site
-	parent string
-}
+type lanSite struct{ *harness.Site }
 
 func newLANSite(t *testing.T, nodes int) lanSite {
 	t.Helper()
 	s := lanSite{Site: harness.NewSite(t, nodes)}
 	for i := range nodes {
-		s.parent = s.AddParent(i)
+		s.AddParent(i)
 	}
 	s.Nodes[0].Docker("swarm", "init", "--advertise-addr", s.Addr(0))
 	for i := 1; i < nodes; i++ {
@@ -78,7 +75,7 @@ func newLANSite(t *testing.T, nodes int) lanSite {
 
 func (s lanSite) createNetwork(more ...string) {
 	s.T.Helper()
-	create := []string{"network", "create", "-d", "macvlan", "-o", "parent=" + s.parent, "--subnet", "10.77.0.0/24", "--gateway", "10.77.0.254"}
+	create := []string{"network", "create", "-d", "macvlan", "-o", "parent=" + harness.Parent, "--subnet", "10.77.0.0/24", "--gateway", "10.77.0.254"}
 	s.Nodes[0].Docker(append(append(create, more...), "lan")...)
 }
 
@@ -144,7 +141,7 @@ func TestAddressesOnTheLAN(t *testing.T) {
 	d, file := s.Nodes[0], filepath.Join(t.TempDir(), "compose.yaml")
 	s.AddAddr6(s.ClientNS(), "2001:db8:77::100")
 	up := func(release, probe string) (string, int) {
-		harness.WriteFile(t, file, fmt.Sprintf(lanProject, release, probe, s.parent))
+		harness.WriteFile(t, file, fmt.Sprintf(lanProject, release, probe, harness.Parent))
 		return d.Satl("compose", "-p", "home", "-f", file, "up", "--wait")
 	}
 	check := func(after, release string) {

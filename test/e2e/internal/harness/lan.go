@@ -4,11 +4,13 @@ package harness
 
 import "regexp"
 
-// AddParent prepares a node for a network of driver macvlan on the site's wire, as its administrator would. It returns
-// the network's parent, which has the same name on all nodes.
-func (s *Site) AddParent(i int) string {
+// Parent is the parent for a network of driver macvlan on the site's wire.
+const Parent = "eth0"
+
+// AddParent prepares a node for such a network, as its administrator would.
+func (s *Site) AddParent(i int) {
 	s.T.Helper()
-	return local.addParent(s, s.NodeNS(i), s.Addr(i))
+	local.addParent(s, s.NodeNS(i), s.Addr(i))
 }
 
 var macAddress = regexp.MustCompile(`([[:xdigit:]]{2}:){5}[[:xdigit:]]{2}`)

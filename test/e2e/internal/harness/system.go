@@ -47,8 +47,8 @@ type machine interface {
 
 // wiring connects the namespaces of a site.
 type wiring interface {
-	// addParent prepares a node with that address for a network of driver macvlan, and returns the network's parent.
-	addParent(s *Site, ns, addr string) string
+	// addParent prepares a node with that address for a network of driver macvlan.
+	addParent(s *Site, ns, addr string)
 	// neighbour returns the command that prints a namespace's ARP entry for an address.
 	neighbour(ns, addr string) []string
 	// tryTunnel returns an error if a namespace cannot have a VXLAN interface.

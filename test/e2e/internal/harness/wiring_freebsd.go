@@ -101,13 +101,13 @@ func (freeBSD) attach(s *Site, ns string, pid int) {
 	startSocketSource(s.T, ns, "jexec", fmt.Sprint(k.Jail), "/app")
 }
 
-func (freeBSD) addParent(s *Site, ns, addr string) string {
-	undoAfter(s.T, shellWords("jexec", ns, "ifconfig", "lan0", "destroy"))
+// The bridge takes over the name and the address of the node's interface.
+func (freeBSD) addParent(s *Site, ns, addr string) {
 	inJail(s.T, ns, `ifconfig eth0 inet $1 -alias
-		ifconfig bridge create name lan0
-		ifconfig lan0 addm eth0 inet $1/24 up
+		ifconfig eth0 name port0
+		ifconfig bridge create name eth0
+		ifconfig eth0 inet $1/24 addm port0 up
 		route add default 10.77.0.254 || route change default 10.77.0.254`, addr)
-	return "lan0"
 }
 
 func (freeBSD) neighbour(ns, addr string) []string { return []string{"jexec", ns, "arp", "-n", addr} }

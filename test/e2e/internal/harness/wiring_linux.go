@@ -83,7 +83,7 @@ func (linux) dial(ctx context.Context, ns, network, addr string) (net.Conn, erro
 
 func (linux) tryTunnel(*testing.T) error { return nil }
 
-func (linux) addParent(*Site, string, string) string { return "eth0" }
+func (linux) addParent(*Site, string, string) {} // any interface will do
 
 func (linux) neighbour(ns, addr string) []string {
 	return []string{"ip", "-n", ns, "neigh", "show", addr}
