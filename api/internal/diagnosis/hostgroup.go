@@ -33,7 +33,7 @@ func (in Input) readApart(tx store.ReadTx) *satl.Note {
 		}
 		advice := fmt.Sprintf("`satl service update --force %s` moves it there, if it fits.", in.Service.Spec.Annotations.Name)
 		if pinned {
-			advice = "Move the data of one of them to the other's node, as with `satl volume move`."
+			advice = "Move the data of one of them to the other's node. `satl volume ls` lists the volumes."
 		}
 		return &satl.Note{Kind: satl.RunsApart, Advice: advice, Text: fault.Line(fmt.Sprintf(
 			"it runs on node %s, so it does not reach %s on localhost, which runs on node %s", in.Host(own), peer.Spec.Annotations.Name, in.Host(theirs)))}
