@@ -53,6 +53,9 @@ type (
 		DialInside(ctx context.Context, containerID string, to netip.AddrPort) (net.Conn, error)
 		CloseIdle(containerID string)
 	}
+	placeChecker interface {
+		CheckPlaces(ctx context.Context, places []network.Place) error
+	}
 	serverLister interface {
 		Servers(ctx context.Context, containerID string, udp bool) ([]sockets.Server, error)
 	}
@@ -101,6 +104,7 @@ var (
 	_ ejector       = (*traffic.Table)(nil)
 	_ sampler       = (*network.Manager)(nil)
 	_ insideDialer  = (*network.Manager)(nil)
+	_ placeChecker  = (*network.Manager)(nil)
 	_ serverLister  = (*network.Manager)(nil)
 	_ addressKeeper = (*network.Manager)(nil)
 	_ reconsiderer  = (*healthcheck.Monitor)(nil)

@@ -128,6 +128,16 @@ func (n Network) lanAddr6(addr netip.Addr) netip.Addr {
 	return OverlayAddr6(kept, from, addr)
 }
 
+// CheckPlaces returns an error if a container could not take its places on LANs. It takes no address.
+func (c *containers) CheckPlaces(ctx context.Context, places []Place) error {
+	for _, p := range places {
+		if err := c.checkUnused(ctx, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // checkUnused returns an error if another machine has an address that a container is about to take on a LAN.
 // That may be the same task on a node that was given up for lost.
 func (c *containers) checkUnused(ctx context.Context, p Place) error {
