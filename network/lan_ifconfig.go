@@ -42,10 +42,10 @@ func (l *ifconfigLinks) checkParent(ctx context.Context, n Network) error {
 		return unfitParent(n, "is no bridge: use parent="+all[i].Name+", of which it is a member", "")
 	}
 	if found {
-		return unfitParent(n, "is no bridge: "+bridgeAdvice(freeBridge(all), parent), bridgeLines(freeBridge(all), parent))
+		return unfitParent(n, "is no bridge: "+bridgeAdvice(freeBridge(all, 0), parent), bridgeLines(freeBridge(all, 0), parent))
 	}
 	if card, tag, isVLAN := vlanOf(n.Parent); isVLAN {
-		bridge := freeBridge(all)
+		bridge := freeBridge(all, tag) // bridge0 may yet be needed for the interface itself
 		return unfitParent(n, "is no bridge: put that VLAN into one, reboot, and use parent="+bridge, vlanLines(bridge, card, tag))
 	}
 	inSubnet := func(i bsdsys.Interface) bool {
@@ -58,7 +58,7 @@ func (l *ifconfigLinks) checkParent(ctx context.Context, n Network) error {
 	case isBridge(all[i]):
 		return unfitParent(n, "does not exist on this node, whose address in "+n.Subnet.String()+" is on "+all[i].Name, "")
 	}
-	bridge := freeBridge(all)
+	bridge := freeBridge(all, 0)
 	return unfitParent(n, "does not exist on this node: "+bridgeAdvice(bridge, all[i]), bridgeLines(bridge, all[i]))
 }
 
@@ -76,7 +76,7 @@ func (l *ifconfigLinks) bridgeNote(ctx context.Context) []finding.Finding {
 	if hasBridge || uplink < 0 {
 		return nil
 	}
-	bridge := freeBridge(all)
+	bridge := freeBridge(all, 0)
 	return []finding.Finding{lanTopic.Note("only if jails need addresses on the LAN: "+bridgeAdvice(bridge, all[uplink]), bridgeLines(bridge, all[uplink]))}
 }
 
@@ -90,8 +90,8 @@ func outwardAddr(ctx context.Context) netip.Addr {
 	return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
 }
 
-func freeBridge(all []bsdsys.Interface) string {
-	for unit := 0; ; unit++ {
+func freeBridge(all []bsdsys.Interface, first int) string {
+	for unit := first; ; unit++ {
 		name := "bridge" + strconv.Itoa(unit)
 		if _, taken := find(all, name); !taken {
 			return name
@@ -119,16 +119,16 @@ func bridgeLines(bridge string, card bsdsys.Interface) string {
 		bridge, card.Ether, rcName(card.Name), portSettings, settings)
 }
 
-func vlanLines(bridge, card, tag string) string {
-	return fmt.Sprintf("sysrc vlans_%s+=%s ifconfig_%[1]s_%[2]s=up cloned_interfaces+=%s ifconfig_%[3]s='addm %s.%[2]s up'", rcName(card), tag, bridge, card)
+func vlanLines(bridge, card string, tag int) string {
+	return fmt.Sprintf("sysrc vlans_%s+=%d ifconfig_%[1]s_%[2]d=up cloned_interfaces+=%s ifconfig_%[3]s='addm %s.%[2]d up'", rcName(card), tag, bridge, card)
 }
 
 // rcName returns an interface's name as it appears in the variables of rc.conf.
 func rcName(name string) string { return strings.NewReplacer(".", "_", "-", "_").Replace(name) }
 
 // vlanOf splits a name such as em0.20.
-func vlanOf(name string) (card, tag string, ok bool) {
-	card, tag, _ = strings.Cut(name, ".")
-	_, err := strconv.ParseUint(tag, 10, 12)
-	return card, tag, err == nil
+func vlanOf(name string) (card string, tag int, ok bool) {
+	card, suffix, _ := strings.Cut(name, ".")
+	tag, err := strconv.Atoi(suffix)
+	return card, tag, err == nil && 0 < tag && tag < 4095
 }

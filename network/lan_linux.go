@@ -20,7 +20,7 @@ func (l *netlinkLinks) checkParent(_ context.Context, n Network) error {
 	if notFound(err) {
 		fix := ""
 		if card, tag, isVLAN := vlanOf(n.Parent); isVLAN {
-			fix = fmt.Sprintf("ip link add link %s name %s up type vlan id %s", card, n.Parent, tag)
+			fix = fmt.Sprintf("ip link add link %s name %s up type vlan id %d", card, n.Parent, tag)
 		}
 		return unfitParent(n, "does not exist on this node", fix)
 	}

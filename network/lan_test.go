@@ -115,7 +115,7 @@ func TestUnfitParentOnFreeBSD(t *testing.T) {
 	for parent, want := range map[string]string{
 		"vtnet0":    lines,
 		"bridge7":   lines,
-		"vtnet0.20": "sysrc vlans_vtnet0+=20 ifconfig_vtnet0_20=up cloned_interfaces+=bridge1 ifconfig_bridge1='addm vtnet0.20 up'",
+		"vtnet0.20": "sysrc vlans_vtnet0+=20 ifconfig_vtnet0_20=up cloned_interfaces+=bridge20 ifconfig_bridge20='addm vtnet0.20 up'",
 		"epair0a":   "use parent=bridge0",
 		"satl0":     "is satld's own",
 	} {
