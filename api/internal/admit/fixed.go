@@ -188,7 +188,7 @@ func checkInSubnet(at attachment, wanted fixedaddr.Addresses) error {
 	case n.ID == network.DefaultID, n.ID == networkops.HostID:
 		return fault.Invalid("network %s gives no fixed addresses: %s", n.Name, forAnAddress)
 	case wanted.IPv4.IsValid() && !n.Subnet.IsValid():
-		return fault.Invalid("address %s needs a network with a subnet that you chose: give network %s one", wanted.IPv4, n.Name)
+		return fault.Invalid("address %s needs a network with a subnet that you chose: create network %s with one. A project's network gets it from `satl compose down` and `up`", wanted.IPv4, n.Name)
 	case wanted.IPv4.IsValid() && !n.Subnet.Contains(wanted.IPv4):
 		return fault.Invalid("address %s is not in subnet %s of network %s", wanted.IPv4, n.Subnet, n.Name)
 	case wanted.IPv6.IsValid() && !n.Subnet6.Contains(wanted.IPv6):

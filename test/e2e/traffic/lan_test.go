@@ -182,6 +182,17 @@ func TestAddressesOnTheLAN(t *testing.T) {
 	}
 	check("a failed update", "two")
 
+	web = d.OnlyContainer("home_web")
+	harness.WriteFile(t, file, strings.NewReplacer("ipv4_address: "+lanWeb, "ipv4_address: 10.77.0.100", "gateway: 10.77.0.254", "gateway: 10.77.0.253").
+		Replace(fmt.Sprintf(lanProject, "two", "/health", harness.Parent)))
+	out, code = d.Satl("compose", "-p", "home", "-f", file, "up", "--wait")
+	if code == 0 || !strings.Contains(out, "in use, by the machine") || !strings.Contains(out, "network home_lan keeps its old gateway") {
+		t.Errorf("another machine's address, and a changed network: exit code %d: %s", code, out)
+	}
+	if after := d.OnlyContainer("home_web").ID; after != web.ID {
+		t.Errorf("container %s was stopped for a task that cannot have its address", web.ID)
+	}
+
 	awaitSuccessor := func(what, old string) {
 		t.Helper()
 		harness.Eventually(t, time.Minute, what, func() bool {
@@ -189,7 +200,6 @@ func TestAddressesOnTheLAN(t *testing.T) {
 			return running != "" && running != old
 		})
 	}
-	web = d.OnlyContainer("home_web")
 	harness.Signal(t, web.State.Pid, syscall.SIGKILL)
 	awaitSuccessor("a task follows a crash", web.ID)
 	check("a crash", "two")

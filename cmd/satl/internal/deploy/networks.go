@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/docker/cli/cli/compose/convert"
 	composetypes "github.com/docker/cli/cli/compose/types"
@@ -51,6 +52,10 @@ func (p *Plan) planNetworks(ctx context.Context, declared []network.CreateReques
 			p.daemon.warn("network %s was not created for this project, and keeps its settings: declare it with 'external: true' if you mean to share it", n.Name)
 		default:
 			existing.own = append(existing.own, n)
+			if changed := changedSettings(n, wanted.CreateOptions); len(changed) > 0 {
+				p.daemon.warn("network %s keeps its old %s: to change that, remove its services and the network, as `satl compose down` does, and deploy again",
+					n.Name, strings.Join(changed, ", "))
+			}
 		}
 	}
 	return existing, nil
