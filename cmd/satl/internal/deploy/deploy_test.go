@@ -4,6 +4,7 @@ package deploy
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -64,14 +65,14 @@ func (c *cluster) NetworkList(context.Context, network.ListOptions) ([]network.S
 	return c.networks, nil
 }
 
-func (c *cluster) NetworkCreate(_ context.Context, name string, _ network.CreateOptions) (r network.CreateResponse, err error) {
+func (c *cluster) NetworkCreate(_ context.Context, name string, o network.CreateOptions) (r network.CreateResponse, err error) {
 	if err := c.write(name); err != nil {
 		return r, err
 	}
 	if len(c.networks) > 0 {
 		return r, errdefs.ErrConflict
 	}
-	c.networks = append(c.networks, network.Summary{Name: name})
+	c.networks = append(c.networks, network.Summary{Driver: cmp.Or(o.Driver, "overlay"), Name: name})
 	return r, nil
 }
 
