@@ -76,10 +76,10 @@ func TestEveryExcuseExpires(t *testing.T) {
 }
 
 func TestKnownIssuesAreListed(t *testing.T) {
-	page := read(t, "docs/reference/known-issues.md")
+	page := read(t, "docs/internals/simulation.md")
 	for _, e := range KnownIssues() {
 		if !strings.Contains(page, e.Steps()) {
-			t.Errorf("docs/reference/known-issues.md lacks %q, with %s", e, e.Steps())
+			t.Errorf("docs/internals/simulation.md lacks %q, with %s", e, e.Steps())
 		}
 	}
 }
