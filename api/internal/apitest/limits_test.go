@@ -21,7 +21,7 @@ func TestDocsListTheLimits(t *testing.T) {
 	}
 	testutil.CheckTable(t, "../../../docs/reference/limits.md", "limits", [][]string{
 		{"limit", "value", "applies to"},
-		size(limits.Limit{Name: "request body", Bytes: httpx.MaxBody}, "the JSON of a request; the status is 413"),
+		size(limits.Limit{Name: "request body", Bytes: httpx.MaxBody}, "the JSON of a request. A larger one gets status 413"),
 		{"request entries", fmt.Sprint(httpx.MaxEntries), "the entries of all lists in that JSON"},
 		size(limits.ServiceSpec, "the spec of one service: about 10,000 labels"),
 		{"tasks of a service", fmt.Sprint(limits.ServiceTasks), "its replicas, or the completions of a job"},
@@ -30,17 +30,17 @@ func TestDocsListTheLimits(t *testing.T) {
 		size(limits.ObjectSpec, "the name, labels and options of one network, node, volume, secret or config, or of the cluster"),
 		size(limits.Limit{Name: "secret data", Bytes: validation.MaxSecretSize}, "one secret"),
 		size(limits.Limit{Name: "config data", Bytes: controlapi.MaxConfigSize}, "one config"),
-		size(limits.Payloads, "all of them, with their data"),
+		size(limits.Payloads, "all secrets and configs together, with their data"),
 		size(limits.Templates, "the most that the templates of one service, secret or config could produce"),
-		size(limits.TaskFiles, "the secrets and configs of one task, with the most that their templates could produce"),
+		size(limits.TaskFiles, "the secrets and configs of one task. A template counts with the largest output that it could produce"),
 		size(limits.History(), "all replaced tasks, and earlier runs of jobs; the oldest are deleted, whatever `--task-history-limit` says"),
 		size(limits.Tasks(), "all tasks that exist; see [below](#a-store-beyond-the-limits)"),
 		size(limits.Reports, "the [reports](api.md#versions) of all services; the oldest are deleted"),
 		{"revisions", fmt.Sprint(limits.ServiceRevisions), "the [revisions](revisions.md) of one service; the oldest are deleted, except for the stable one and those of kept releases"},
-		{"releases", fmt.Sprint(limits.StackReleases), "the [releases](releases.md) of one stack; the oldest are deleted, except for the one that a rollback returns to. As many deploys of a stack can run at once; one more ends the oldest"},
-		size(limits.Revisions, "those of all services, not counting the current and the stable one of each; the oldest are deleted"),
-		{"log readers", fmt.Sprint(limits.LogReaders), "open logs of containers on one node; the status is 503. A service or task counts as 4, plus its containers there"},
-		size(limits.LogBacklog, "the output of other nodes that the leader holds for one reader; the nodes wait, their containers do not"),
-		{"metrics readers", fmt.Sprint(limits.MetricsReaders), "requests for `/metrics` at a time; the status is 503. They are served one after the other, within a minute"},
+		{"releases", fmt.Sprint(limits.StackReleases), "the [releases](releases.md) of one stack; the oldest are deleted, except for the one that a rollback returns to. The same number of deploys of a stack can run at once, and a further one ends the oldest"},
+		size(limits.Revisions, "the revisions of all services, not counting each service's current and stable revision; the oldest are deleted"),
+		{"log readers", fmt.Sprint(limits.LogReaders), "open logs of containers on one node. Further requests get status 503. Reading the logs of a service or task counts as 4, plus 1 for each of its containers on that node"},
+		size(limits.LogBacklog, "the output of other nodes that the leader holds for one reader. When that is full, the nodes wait with sending, but their containers keep running"),
+		{"metrics readers", fmt.Sprint(limits.MetricsReaders), "requests for `/metrics` that wait at the same time. satld serves them one after the other, within a minute. Further requests get status 503"},
 	})
 }
