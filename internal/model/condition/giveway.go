@@ -6,21 +6,42 @@ import "slices"
 
 // This file has the rules of Pick by which a healthy task gives way to another one, pool by pool.
 
-// preferListening takes a task out of the pools in which it does not listen, if another endpoint does.
+// preferListening takes a task out of the pools in which another endpoint is more likely to listen.
 func preferListening(tasks []Candidate, choices []Choice) {
 	if !slices.ContainsFunc(tasks, func(t Candidate) bool { return t.Closed != Closed{} }) {
 		return
 	}
 	left := picked(choices)
-	open := make(map[Pool]bool)
+	best := make(map[Pool]prospect)
 	for _, i := range left {
 		for _, p := range tasks[i].Member.Pools() {
-			open[p] = open[p] || choices[i].In(p) && !tasks[i].Closed.Has(p)
+			if choices[i].In(p) {
+				best[p] = max(best[p], tasks[i].Closed.prospect(p))
+			}
 		}
 	}
 	for _, i := range left {
-		choices[i].giveWay(tasks[i], ReasonPortClosed, func(p Pool) bool { return open[p] && tasks[i].Closed.Has(p) })
+		choices[i].giveWay(tasks[i], ReasonPortClosed, func(p Pool) bool { return tasks[i].Closed.prospect(p) < best[p] })
 	}
+}
+
+// prospect orders tasks by how likely they are to accept a client.
+type prospect int
+
+const (
+	yetToListen prospect = iota // a new task beside its predecessor
+	seenClosed                  // it may have opened since: the older a task is, the less often its node looks
+	listens
+)
+
+func (c Closed) prospect(p Pool) prospect {
+	switch {
+	case !c.Has(p):
+		return listens
+	case c.Extent == AllPools:
+		return yetToListen
+	}
+	return seenClosed
 }
 
 // preferSuccessors takes an old task out of the pools in which its successor serves. It keeps running until that

@@ -28,6 +28,7 @@ func TestTasksGiveWay(t *testing.T) {
 		"old app, successor":                {ReasonSucceeded, in},
 		"old, successor deaf":               {in, ReasonPortClosed},
 		"old deaf, successor deaf":          {in, in},
+		"old closed, successor deaf":        {in, ReasonPortClosed},
 		"deaf, starting":                    {in, ReasonStarting},
 		"deaf, deaf, failing":               {ReasonPortClosed, ReasonPortClosed, in},
 		"old, successor, failing, failing":  {ReasonSucceeded, in, ReasonEjected, ReasonEjected},
