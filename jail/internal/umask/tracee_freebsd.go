@@ -27,8 +27,11 @@ const (
 	wTrapped = 32
 )
 
-// tracee is the pid of a process that this one traces.
-type tracee int
+// tracee is a process that this one traces.
+type tracee struct {
+	pid     int
+	changes childSignals
+}
 
 // stop says why a tracee has stopped.
 type stop = unix.PtraceLwpInfoStruct
@@ -40,10 +43,10 @@ func (t tracee) runUntil(events int32, wanted func(stop) bool) (s stop, err erro
 	}
 	var pending syscall.Signal
 	for {
-		if err := unix.PtraceCont(int(t), int(pending)); err != nil {
+		if err := unix.PtraceCont(t.pid, int(pending)); err != nil {
 			return s, os.NewSyscallError("ptrace", err)
 		}
-		if pending, err = t.wait(0); err != nil {
+		if pending, err = t.wait(); err != nil {
 			return s, err
 		}
 		if err := request(t, unix.PT_LWPINFO, &s); err != nil {
@@ -69,34 +72,35 @@ func (t tracee) call(number uint32, arg uintptr) error {
 	if err := request(t, ptRemoteCall, &remote); err != nil {
 		return err
 	}
-	_, err := t.wait(unix.WNOHANG) // it has stopped again, and takes no request until that is reported
+	_, _, err := t.poll() // it has stopped again, and takes no request until that is reported
 	return err
 }
 
-func (t tracee) detach() error { return os.NewSyscallError("ptrace", unix.PtraceDetach(int(t))) }
-
-func (t tracee) awaitStop() error {
-	_, err := t.wait(0)
-	return err
-}
+func (t tracee) detach() error { return os.NewSyscallError("ptrace", unix.PtraceDetach(t.pid)) }
 
 // wait returns the signal of the next stop, or ECHILD if the tracee has ended. It never reaps it.
-func (t tracee) wait(options uintptr) (syscall.Signal, error) {
+func (t tracee) wait() (syscall.Signal, error) {
 	for {
-		var status int32
-		_, _, errno := unix.Syscall6(unix.SYS_WAIT6, byPid, uintptr(t), uintptr(unsafe.Pointer(&status)), wTrapped|options, 0, 0) //nolint:gosec // the kernel writes an int
-		if errno == 0 {
-			return syscall.Signal(status >> 8), nil
+		if signal, stopped, err := t.poll(); stopped || err != nil {
+			return signal, err
 		}
-		if errno != unix.EINTR {
-			return 0, os.NewSyscallError("wait6", errno)
-		}
+		t.changes.await()
 	}
+}
+
+// poll is wait, but returns at once.
+func (t tracee) poll() (signal syscall.Signal, stopped bool, err error) {
+	var status int32
+	pid, _, errno := unix.Syscall6(unix.SYS_WAIT6, byPid, uintptr(t.pid), uintptr(unsafe.Pointer(&status)), wTrapped|unix.WNOHANG, 0, 0) //nolint:gosec // the kernel writes an int
+	if errno != 0 {
+		return 0, false, os.NewSyscallError("wait6", errno)
+	}
+	return syscall.Signal(status >> 8), pid != 0, nil
 }
 
 // request makes a request of ptrace(2) that takes a value and its size.
 func request[T any](t tracee, op uintptr, value *T) error {
-	if _, _, errno := unix.Syscall6(unix.SYS_PTRACE, op, uintptr(t), uintptr(unsafe.Pointer(value)), unsafe.Sizeof(*value), 0, 0); errno != 0 { //nolint:gosec // the kernel checks the size
+	if _, _, errno := unix.Syscall6(unix.SYS_PTRACE, op, uintptr(t.pid), uintptr(unsafe.Pointer(value)), unsafe.Sizeof(*value), 0, 0); errno != 0 { //nolint:gosec // the kernel checks the size
 		return os.NewSyscallError("ptrace", errno)
 	}
 	return nil

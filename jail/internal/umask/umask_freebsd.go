@@ -22,7 +22,7 @@ func Start(target Target, sys syscall.SysProcAttr, start StartFunc) (pid int, do
 		return pid, untraced(), err
 	}
 	if err == nil {
-		return pid, loop.Go(func() { follow(tracee(pid), target) }), nil
+		return pid, loop.Go(func() { follow(pid, target) }), nil
 	}
 	refusal := err
 	sys.Ptrace = false
@@ -41,12 +41,14 @@ func Attach(pid int) (done <-chan struct{}) {
 		warn(err)
 		return untraced()
 	}
-	return loop.Go(func() { follow(tracee(pid), Self) })
+	return loop.Go(func() { follow(pid, Self) })
 }
 
 // follow traces a process from its first stop until target has its umask.
-func follow(t tracee, target Target) {
-	if err := t.awaitStop(); err != nil {
+func follow(pid int, target Target) {
+	t := tracee{pid: pid, changes: watchChildSignals()}
+	defer t.changes.close()
+	if _, err := t.wait(); err != nil {
 		warn(err)
 		return
 	}
@@ -59,7 +61,7 @@ func follow(t tracee, target Target) {
 	warn(err)
 	warn(t.detach())
 	if err == nil {
-		follow(tracee(stop.Child_pid), Self)
+		follow(int(stop.Child_pid), Self)
 	}
 }
 
