@@ -12,7 +12,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/cluster/internal/hostaddr"
+	"satld/internal/host/hostaddr"
 	"satld/internal/util/loop"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/cluster/internal/hostaddr"
 	"satld/internal/host/atomicfile"
+	"satld/internal/host/hostaddr"
 )
 
 // recordFile is the file with this node's clusterRecord.

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/host/finding"
+	"satld/internal/host/hostaddr"
 )
 
 func (l *netlinkLinks) boot(context.Context) (string, error) {
@@ -83,7 +84,7 @@ func (l *netlinkLinks) used(context.Context) ([]usedPrefix, error) {
 }
 
 func (l *netlinkLinks) uplinkMTU(context.Context) (int, error) {
-	routes, err := l.host.RouteGet(outside.AsSlice())
+	routes, err := l.host.RouteGet(hostaddr.Outside.AsSlice())
 	// The errors of no route, and of those of type unreachable, prohibit and blackhole.
 	for _, none := range []error{unix.ENETUNREACH, unix.EHOSTUNREACH, unix.EACCES, unix.EINVAL} {
 		if errors.Is(err, none) {

@@ -5,7 +5,6 @@ package network
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -13,6 +12,7 @@ import (
 
 	"satld/internal/host/bsdsys"
 	"satld/internal/host/finding"
+	"satld/internal/host/hostaddr"
 )
 
 // portSettings are those of the interface that becomes a bridge's member. The bridge would otherwise switch these
@@ -69,7 +69,7 @@ func (l *ifconfigLinks) bridgeNote(ctx context.Context) []finding.Finding {
 		return []finding.Finding{lanTopic.Unchecked(err)}
 	}
 	hasBridge := slices.ContainsFunc(all, func(i bsdsys.Interface) bool { return isBridge(i) && !l.mark.owns(i) })
-	own := outwardAddr(ctx)
+	own := hostaddr.Kernel{}.Source(ctx, hostaddr.Outside.String())
 	uplink := slices.IndexFunc(all, func(i bsdsys.Interface) bool {
 		return i.Ether != "" && slices.ContainsFunc(i.Inet, func(p netip.Prefix) bool { return p.Addr() == own })
 	})
@@ -78,16 +78,6 @@ func (l *ifconfigLinks) bridgeNote(ctx context.Context) []finding.Finding {
 	}
 	bridge := freeBridge(all, 0)
 	return []finding.Finding{lanTopic.Note("only if jails need addresses on the LAN: "+bridgeAdvice(bridge, all[uplink]), bridgeLines(bridge, all[uplink]))}
-}
-
-// outwardAddr returns the host's address on its default route. It is invalid without one. Connecting a UDP socket sends nothing.
-func outwardAddr(ctx context.Context) netip.Addr {
-	conn, err := new(net.Dialer).DialUDP(ctx, "udp4", netip.AddrPort{}, netip.AddrPortFrom(outside, 9))
-	if err != nil {
-		return netip.Addr{}
-	}
-	defer conn.Close()
-	return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
 }
 
 func freeBridge(all []bsdsys.Interface, first int) string {

@@ -16,6 +16,7 @@ import (
 	"satld/internal/host/bsdsys"
 	"satld/internal/host/command"
 	"satld/internal/host/finding"
+	"satld/internal/host/hostaddr"
 )
 
 // ifconfigLinks implements links for FreeBSD. A container's namespace is its VNET jail, whose name is the
@@ -92,7 +93,7 @@ func (l *ifconfigLinks) used(ctx context.Context) ([]usedPrefix, error) {
 }
 
 func (l *ifconfigLinks) uplinkMTU(ctx context.Context) (int, error) {
-	return l.kernel.RouteMTU(ctx, outside)
+	return l.kernel.RouteMTU(ctx, hostaddr.Outside)
 }
 
 func (l *ifconfigLinks) uplinks(ctx context.Context) ([]string, error) {

@@ -30,10 +30,6 @@ const (
 	minIPv6MTU = 1280
 )
 
-// outside is looked up in the routing table to find the uplink; nothing is sent to it. It is reserved
-// for documentation (RFC 5737), so only the default route or a VPN's replacement leads there.
-var outside = netip.MustParseAddr("203.0.113.1")
-
 // mtu returns the network's MTU in bytes, or 0 for the system's default.
 func (n Network) mtu() int {
 	if n.VNI != 0 {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"satld/internal/host/hostaddr"
 	"satld/test/fakefreebsd/toolkernel"
 	"satld/test/jailtest"
 )
@@ -45,7 +46,7 @@ func TestHostJailFollowsTheUplink(t *testing.T) {
 	_, at, err := m.Attach(t.Context(), j.Name, Anywhere(DefaultID))
 	jailtest.Must(t, err)
 	for _, want := range []int{1400, 1500} {
-		remove := route(t, outside.String(), "127.0.0.1", "-mtu", strconv.Itoa(want))
+		remove := route(t, hostaddr.Outside.String(), "127.0.0.1", "-mtu", strconv.Itoa(want))
 		_, err := m.Repair(t.Context())
 		remove()
 		jailtest.Must(t, err)

@@ -15,8 +15,9 @@ import (
 // lookupTimeout bounds the resolution of a host's name.
 const lookupTimeout = 3 * time.Second
 
-// faraway is an address for documentation (RFC 5737), to which only the default route leads.
-const faraway = "203.0.113.1"
+// Outside is looked up in the routing table to find the uplink; nothing is sent to it. It is reserved
+// for documentation (RFC 5737), so only the default route or a VPN's replacement leads there.
+var Outside = netip.MustParseAddr("203.0.113.1")
 
 // Routes knows the addresses and routes of a machine.
 type Routes interface {
@@ -157,7 +158,7 @@ func (m Machine) Choose(ctx context.Context, last netip.Addr, peers []string) (n
 // interfaces says less, because a bridge comes after all cards, also when it has taken over the address of the first.
 func (m Machine) mainAddrs(ctx context.Context, last netip.Addr) (found []netip.Addr, _ error) {
 	addrs, err := m.Addrs()
-	outward := m.Source(ctx, faraway)
+	outward := m.Source(ctx, Outside.String())
 	// An address without a subnet is usually that of a VPN.
 	if slices.ContainsFunc(addrs, func(p netip.Prefix) bool { return p.Addr() == outward && !p.IsSingleIP() }) {
 		found = append(found, outward)
