@@ -23,7 +23,7 @@ func TestPFConfOfTheGuide(t *testing.T) {
 	own, err := net.Interfaces()
 	jailtest.Must(t, err)
 	for _, i := range own {
-		conf += "pass on " + i.Name + " flags any\n" // whoever runs the test stays connected
+		conf += "pass on " + i.Name + " flags any\n" // keeps open the SSH session that runs the test
 	}
 
 	d, get := serveWeb(t)
