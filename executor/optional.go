@@ -63,6 +63,7 @@ type (
 	probeMaker interface {
 		NewProbe(s healthcheck.Settings, t probe.Target) probe.Probe
 	}
+	distinguisher interface{ Distinct(serviceID string) bool }
 	reconsiderer  interface{ Reconsider(id string) }
 	addressKeeper interface {
 		Kept(networkID string, o network.Owner) netip.Addr
@@ -102,6 +103,7 @@ var (
 	_ table         = (*traffic.Table)(nil)
 	_ chooser       = (*traffic.Table)(nil)
 	_ ejector       = (*traffic.Table)(nil)
+	_ distinguisher = (*traffic.Table)(nil)
 	_ sampler       = (*network.Manager)(nil)
 	_ insideDialer  = (*network.Manager)(nil)
 	_ placeChecker  = (*network.Manager)(nil)
@@ -136,6 +138,8 @@ func (absent) SetStage(string, traffic.Stage)                          {}
 func (absent) SetListeners(string, []netip.AddrPort)                   {}
 func (absent) Reconsider(string)                                       {}
 func (absent) Served(string) bool                                      { return false }
+func (absent) Distinct(string) bool                                    { return false }
+func (absent) CheckPlaces(context.Context, []network.Place) error      { return nil }
 func (absent) Ejected(string) bool                                     { return false }
 func (absent) FailOpen() []string                                      { return nil }
 func (absent) HasAddr(string, netip.Addr) bool                         { return false }

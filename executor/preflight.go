@@ -110,10 +110,8 @@ func (s *supervisor) checkStart(ctx context.Context, c *Container, files []jail.
 		}
 		rec.Mounts[i].Source, releases = source, append(releases, release)
 	}
-	if checker, known := s.networks.(placeChecker); known {
-		if err := checker.CheckPlaces(ctx, rec.Places()); err != nil {
-			return err
-		}
+	if err := optional[placeChecker](s.networks).CheckPlaces(ctx, rec.Places()); err != nil {
+		return err
 	}
 	planned, err := s.plannedSpec(rec, files)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"satld/internal/host/sockets"
 	"satld/internal/util/loop"
 	"satld/network"
+	"satld/traffic/dns"
 )
 
 // sampleTimeout bounds one look at a task's sockets.
@@ -121,13 +122,17 @@ func (r *run) stopTarget(rec Record) stop.Target {
 	if err != nil { // admitted by a release that does not know the label
 		r.log.with(rec).Warn("stop command skipped", "err", err)
 	}
-	return stop.Target{
+	target := stop.Target{
 		Command: argv != nil, Overlay: r.backends.knownToPeers(rec), PF: r.jailFirst && rec.TaskID != "", Ignored: ignoredConns(rec),
 		Networks: slices.DeleteFunc(r.networks.Attachments(rec.RuntimeID()), func(a network.Attachment) bool {
 			e, _ := rec.Endpoint(a.NetworkID)
 			return e.Ingress || a.LAN // the clients on a LAN cannot be sent elsewhere
 		}),
 	}
+	if len(target.Networks) > 0 && optional[distinguisher](r.backends.traffic).Distinct(rec.ServiceID) {
+		target.CachedFor = dns.MaxTTL
+	}
+	return target
 }
 
 // ignoredConns returns stop.Target.Ignored for a task. Its probes come from this node, and so may

@@ -379,6 +379,11 @@ func (t *Table) Served(serviceID string) bool {
 	return t.catalogue.served[serviceID] > 0 || !t.NamesComplete()
 }
 
+// Distinct reports whether no task of the service with that ID can take over the address of another.
+func (t *Table) Distinct(serviceID string) bool {
+	return t.currentClaims(false).services[serviceID].Distinct
+}
+
 // Health returns nil while the packet filter is up to date, and otherwise an error
 // that says since when it is not and why.
 func (t *Table) Health() error { return t.progress.problem() }

@@ -29,6 +29,8 @@ type Target struct {
 	PF       bool                 // it is a task behind pf, which hands over only the ports and connections that it knows
 	Networks []network.Attachment // except for the ingress network
 	Ignored  int                  // see audience.ignored
+	// CachedFor is how long clients may remember its address, if no other task can take that over.
+	CachedFor time.Duration
 }
 
 // Progress is what the next daemon needs to continue a stop.
@@ -232,6 +234,11 @@ func (s *State) drain(now time.Time) Action {
 	seemsIdle := s.served && s.clients.last.Accepted > 0 && !s.clients.leavesAt(QuietTime).After(now)
 	if s.Follow && (s.clients.last.Datagrams > 0 || seemsIdle) {
 		end = loop.Later(end, begun.Add(WatchTime))
+	}
+	// A client that has cached several addresses may not have used this one lately, and would be refused.
+	hadClients := s.clients.last.Accepted > 0 || s.clients.last.Datagrams > 0
+	if cached := begun.Add(s.CachedFor); s.Follow && s.served && hadClients && now.Before(cached) {
+		return Action{Do: Look, After: min(poll, cached.Sub(now))}
 	}
 	if now.Before(end) {
 		return Action{Do: Look, After: end.Sub(now)}

@@ -83,19 +83,23 @@ func TestStopIsOrderedAndBounded(t *testing.T) {
 
 // A client such as curl closes first, and leaves no socket in the task.
 func TestDrainNoticesClientsWithoutSockets(t *testing.T) {
+	const ttl = 5 * time.Second
 	for _, c := range []struct {
 		name         string
 		before, more uint64 // accepted connections, and those in the first moments of the drain
 		served       bool
-		want         time.Duration
+		cached, want time.Duration
 	}{
-		{"busy", 5, 1, true, WatchTime + QuietTime},
-		{"idle", 5, 0, true, WatchTime},
-		{"never used", 0, 0, true, 0},
-		{"the last task", 5, 1, false, 0},
+		{"busy", 5, 1, true, 0, WatchTime + QuietTime},
+		{"idle", 5, 0, true, 0, WatchTime},
+		{"never used", 0, 0, true, 0, 0},
+		{"the last task", 5, 1, false, 0, 0},
+		{"an idle member", 5, 0, true, ttl, ttl},
+		{"a member that was never used", 0, 0, true, ttl, 0},
+		{"a single database", 5, 1, false, ttl, 0},
 	} {
 		now := epoch
-		s, a := Step(State{}, Order{Planned: true, Follow: true}, now)
+		s, a := Step(State{Target: Target{CachedFor: c.cached}}, Order{Planned: true, Follow: true}, now)
 		for s.Stage <= Draining {
 			var e Event = Done{}
 			if now = now.Add(a.After); a.Do == Look {
