@@ -87,6 +87,16 @@ var States = []State{Down, Degraded, Updating, Healthy}
 // Broken reports whether the state needs attention.
 func (s State) Broken() bool { return s == Down || s == Degraded }
 
+// Idle says why a healthy service has no task.
+type Idle string
+
+// The reasons for that.
+const (
+	IdleFinished  Idle = "finished"  // its tasks have completed, as those of a job or a migration do
+	IdleScheduled Idle = "scheduled" // a cron job awaits its first run
+	IdleStopped   Idle = "stopped"   // it was stopped, or scaled to 0
+)
+
 // Diagnosis says whether a service is broken, since when and why.
 type Diagnosis struct {
 	ID      string
@@ -98,6 +108,8 @@ type Diagnosis struct {
 
 	// Probed means that its spec has a probe, so a task that runs is ready.
 	Probed bool `json:",omitempty"`
+	// Ports are the published ones, such as "*:8080->80/tcp". Consecutive ones are joined into a range.
+	Ports []string `json:",omitempty"`
 
 	State   State
 	Since   time.Time // when it entered State
@@ -105,6 +117,8 @@ type Diagnosis struct {
 	Stable  uint64    // those of them that are not part of a crash loop
 	Desired uint64
 	Summary string // one line: the cause of Problem, or else the progress
+	// Idle is set if it is healthy without a task.
+	Idle Idle `json:",omitempty"`
 	// OutageSince is set while a service that has served has no serving task, unless the user has stopped it. A minute later it is down.
 	OutageSince time.Time `json:",omitzero"`
 	// NextRun is when the schedule of a cron job starts it next. It is in the past while that run waits for the previous one.

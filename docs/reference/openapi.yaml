@@ -114,6 +114,29 @@ paths:
                 $ref: '#/components/schemas/App'
         default:
           $ref: '#/components/responses/Error'
+  /availability:
+    get:
+      operationId: availability
+      tags: [availability]
+      summary: Show when services were up
+      parameters:
+        - name: since
+          in: query
+          description: A duration, or a time in RFC 3339. The default is 24h.
+          schema: {type: string}
+        - name: service
+          in: query
+          description: Selects a service by name.
+          schema: {type: array, items: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Availability'
+        default:
+          $ref: '#/components/responses/Error'
   /health/explain:
     post:
       operationId: explainHealth
@@ -1461,6 +1484,24 @@ components:
         Rule:
           type: string
           description: the rule that decided; it never quotes the application
+    Availability:
+      type: object
+      description: Availability is the response of GET /satl/v1/availability. The parameter "since" is a duration or a time in RFC 3339, and 24h by default. Each parameter "service" selects a service by name.
+      required: [At, Since, Services]
+      properties:
+        At:
+          type: string
+          format: date-time
+          description: the daemon's clock
+        Services:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/Timeline'}}, {type: "null"}]
+        Since:
+          type: string
+          format: date-time
+        Warnings:
+          type: array
+          description: why recent incidents may be missing
+          items: {type: string}
     Backoff:
       type: object
       description: Backoff is how the restart delay grows.
@@ -1727,6 +1768,21 @@ components:
         Written:
           type: boolean
           description: or removed
+    DeployMark:
+      type: object
+      description: DeployMark is a deploy on a Timeline.
+      required: [At, Revision, Outcome]
+      properties:
+        At:
+          type: string
+          format: date-time
+        Outcome:
+          $ref: '#/components/schemas/Outcome'
+        Revision:
+          type: integer
+          format: int64
+        Rollback:
+          type: boolean
     DeployResult:
       type: string
       description: |-
@@ -1873,6 +1929,9 @@ components:
           description: a slot gets no more tasks, because its budget is spent
         ID:
           type: string
+        Idle:
+          $ref: '#/components/schemas/Idle'
+          description: Idle is set if it is healthy without a task.
         Image:
           type: string
         Job:
@@ -1899,6 +1958,10 @@ components:
           type: string
           format: date-time
           description: OutageSince is set while a service that has served has no serving task, unless the user has stopped it. A minute later it is down.
+        Ports:
+          type: array
+          description: Ports are the published ones, such as "*:8080->80/tcp". Consecutive ones are joined into a range.
+          items: {type: string}
         Probed:
           type: boolean
           description: Probed means that its spec has a probe, so a task that runs is ready.
@@ -2238,6 +2301,15 @@ components:
         Step:
           $ref: '#/components/schemas/Duration'
           description: from one point to the next
+    Idle:
+      type: string
+      description: |-
+        Idle says why a healthy service has no task.
+
+        - `finished`: its tasks have completed, as those of a job or a migration do
+        - `scheduled`: a cron job awaits its first run
+        - `stopped`: it was stopped, or scaled to 0
+      enum: [finished, scheduled, stopped]
     Incident:
       type: object
       description: Incident is an outage, a crash, a failed run, a deploy or a fault of a node. One that soon recurs continues. Its texts may quote users, but no output of tasks or probes.
@@ -2495,6 +2567,29 @@ components:
         - `holding`: its canaries await their promotion
         - `superseded`: another revision came before it had completed or failed
       enum: [rolling out, holding, completed, failed, superseded, not run]
+    Period:
+      type: object
+      description: Period is a part of a Timeline. Usually one of its durations fills it. Where only the totals of many short incidents are kept, it has several. Nothing is known about the time that they leave.
+      required: [Start, End]
+      properties:
+        Degraded:
+          $ref: '#/components/schemas/Duration'
+          description: it served during an incident
+        Down:
+          $ref: '#/components/schemas/Duration'
+          description: no task served, or a job had failed
+        End:
+          type: string
+          format: date-time
+        Idle:
+          $ref: '#/components/schemas/Duration'
+          description: it was stopped or had finished, or it is a job
+        Start:
+          type: string
+          format: date-time
+        Up:
+          $ref: '#/components/schemas/Duration'
+          description: it served, and had no incident
     Phase:
       type: string
       description: |-
@@ -3421,6 +3516,23 @@ components:
           type: integer
         Rows:
           type: integer
+    Timeline:
+      type: object
+      description: Timeline says when a service was up.
+      required: [ID, Name]
+      properties:
+        Deploys:
+          type: array
+          description: oldest first
+          items: {$ref: '#/components/schemas/DeployMark'}
+        ID:
+          type: string
+        Name:
+          type: string
+        Periods:
+          type: array
+          description: oldest first. They do not overlap, and nothing is known about the time outside them
+          items: {$ref: '#/components/schemas/Period'}
     Trial:
       type: object
       description: Trial is the answer to TryProbes.

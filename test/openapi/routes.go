@@ -83,6 +83,14 @@ var routes = []route{
 		},
 		status: 200, out: jsonOf[satl.Incidents](),
 	},
+	{
+		request: "GET /availability", id: "availability", summary: "Show when services were up",
+		params: []parameter{
+			query("since", "A duration, or a time in RFC 3339. The default is 24h."),
+			repeated("service", "Selects a service by name."),
+		},
+		status: 200, out: jsonOf[satl.Availability](),
+	},
 
 	{
 		request: "GET /services/{service}", id: "inspectService", summary: "Show the effective healthcheck, the restart budget and the update",

@@ -75,7 +75,7 @@ func Of(in Input) satl.Diagnosis {
 	d := satl.Diagnosis{
 		ID: svc.ID, Name: svc.Spec.Annotations.Name, Stack: svc.Spec.Annotations.Labels[apps.LabelStack],
 		Image: objects.ImageOf(svc.Spec.Task), Version: objects.ServiceVersion(svc), Job: svc.JobStatus != nil,
-		Rollout: in.rollout(), Canaries: in.canaries(), NextRun: in.nextRun(),
+		Rollout: in.rollout(), Canaries: in.canaries(), NextRun: in.nextRun(), Ports: in.publishedPorts(),
 	}
 	slots, canaries := in.slots(d.Canaries != nil)
 	d.Restarts, d.RestartsLeft = in.budget()
@@ -154,7 +154,7 @@ func Of(in Input) satl.Diagnosis {
 	in.adviseAfterRollback(d)
 	in.blameDeploy(d.Problem)
 	in.blameDeploy(d.LastFailure)
-	d.Summary = in.summary(d, completed)
+	d.Summary, d.Idle = in.summary(d, completed), in.idle(d, completed)
 	if d.Job {
 		d.Serving, d.Stable, d.Desired = 0, 0, 0
 	}

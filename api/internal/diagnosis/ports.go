@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
@@ -108,6 +109,18 @@ func leadsTo(c condition.ClosedPort) string {
 		return text + "the task listens only over IPv6"
 	}
 	return text + "nothing listens"
+}
+
+// publishedPorts returns satl.Diagnosis.Ports.
+func (in Input) publishedPorts() []string {
+	if in.Service.Endpoint == nil {
+		return nil
+	}
+	var ports []swarm.PortConfig
+	for _, p := range in.Service.Endpoint.Ports {
+		ports = append(ports, swarm.PortConfig{Name: p.Name, Protocol: swarm.PortConfigProtocol(objects.Lower(p.Protocol)), PublishedPort: p.PublishedPort, TargetPort: p.TargetPort})
+	}
+	return portaddr.Ranges(ports)
 }
 
 // takenPort is a published port that processes of hosts have too.

@@ -65,23 +65,6 @@ type deployed struct {
 	Outcome   revision.Outcome
 }
 
-// stopwatch adds up periods of time.
-type stopwatch struct {
-	Since time.Time     `json:",omitzero"` // zero unless it runs
-	Total time.Duration `json:",omitzero"` // of the periods that have ended
-}
-
-func (w *stopwatch) start(at time.Time) { w.Since = cmp.Or(w.Since, at) }
-
-func (w *stopwatch) stop(at time.Time) { *w = stopwatch{Total: w.read(at)} }
-
-func (w *stopwatch) read(now time.Time) time.Duration {
-	if w.Since.IsZero() {
-		return w.Total
-	}
-	return w.Total + max(now.Sub(w.Since), 0)
-}
-
 func (e *entry) id() string { return strconv.FormatUint(e.Number, 10) }
 
 func (e *entry) open() bool { return e.End.IsZero() }

@@ -68,10 +68,10 @@ func (j *journal) incidentOfCrash(e *entry, t *api.Task) *entry {
 	lasted := max(e.Active.read(end)-overload.Active.Total, 0)
 	next := j.add(e.key, end.Add(-lasted))
 	next.Down.Total = max(e.Down.read(end)-overload.Down.Total, 0)
-	if !e.Down.Since.IsZero() {
+	if e.Down.runs() {
 		next.Down.start(end)
 	}
-	if next.Down != (stopwatch{}) {
+	if next.Down.runs() || next.Down.Total > 0 {
 		next.Kind = satl.FindingDown
 	}
 	if !e.open() {

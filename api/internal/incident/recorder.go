@@ -3,6 +3,7 @@
 package incident
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -34,8 +35,10 @@ func (r *Recorder) Record(ctx context.Context, s satl.Status, gap Gap) ([]Sighti
 	o := observation{Status: s, previous: r.previous, healthy: r.healthy}
 	settled := make(map[string]uint64, len(s.Services))
 	var j *journal
+	var paused map[string]pauses
 	r.Store.View(func(tx store.ReadTx) {
 		j = r.Reader.journal(tx, s.At)
+		paused = r.Reader.changedPauses(tx, s, cmp.Or(r.previous, s.At), r.Log)
 		j.recordGap(gap)
 		j.recordMoves(tx, r.Log)
 		_, horizon := j.expired()
@@ -62,6 +65,9 @@ func (r *Recorder) Record(ctx context.Context, s satl.Status, gap Gap) ([]Sighti
 	found := j.advance(o)
 	if err := j.save(r.Store); err != nil {
 		return nil, fmt.Errorf("store incidents: %w", err)
+	}
+	if err := savePauses(r.Store, paused); err != nil {
+		return nil, fmt.Errorf("store the pauses of services: %w", err)
 	}
 	if err := served.Save(r.Store, s, r.previous); err != nil {
 		return nil, fmt.Errorf("store which services serve: %w", err)

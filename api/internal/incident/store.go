@@ -5,6 +5,7 @@
 //
 // Each pass of the leader turns the status into sightings, and folds these into a journal, together with the crashes and
 // revisions in the store. The sightings then name their incidents, and package notify makes its messages of them.
+// The timeline of a service is computed from its incidents and its pauses.
 //
 // Rules: docs/reference/incidents.md.
 package incident
@@ -42,6 +43,7 @@ func resourceID(number uint64) string { return fmt.Sprintf("%s%012d", idPrefix, 
 type Reader struct {
 	mu      sync.Mutex
 	decoded map[*api.Resource]*entry
+	paused  map[*api.Resource]pauses
 }
 
 // journal returns the stored incidents. It decodes only those that have changed.

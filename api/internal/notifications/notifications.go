@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package notifications serves the incidents, and the settings of the webhook and the heartbeat.
+// Package notifications serves the incidents, the availability of services, and the settings of the webhook and the heartbeat.
 package notifications
 
 import (
@@ -14,7 +14,7 @@ import (
 	"satld/internal/util/fault"
 )
 
-// Handler serves /satl/v1/incidents and /satl/v1/notifications.
+// Handler serves /satl/v1/incidents, /satl/v1/availability and /satl/v1/notifications.
 type Handler struct{ Notifier *notify.Notifier }
 
 // Routes registers the routes.
@@ -22,6 +22,7 @@ func (h *Handler) Routes(r httpx.Router) {
 	const path = "/satl/v1/notifications"
 	r = r.ManagersOnly()
 	r.Get("/satl/v1/incidents", h.incidents)
+	r.Get("/satl/v1/availability", h.availability)
 	r.Get(path, h.show)
 	r.Post(path+"/mutes", h.mute)
 	r.Delete(path+"/mutes", h.unmute)
@@ -55,7 +56,7 @@ func (h *Handler) Routes(r httpx.Router) {
 }
 
 func (h *Handler) incidents(w http.ResponseWriter, r *http.Request) error {
-	since, err := parseSince(cmp.Or(r.URL.Query().Get("since"), "24h"))
+	since, err := parseSince(r)
 	if err != nil {
 		return err
 	}
@@ -66,7 +67,20 @@ func (h *Handler) incidents(w http.ResponseWriter, r *http.Request) error {
 	return httpx.WriteJSON(w, http.StatusOK, list)
 }
 
-func parseSince(text string) (time.Time, error) {
+func (h *Handler) availability(w http.ResponseWriter, r *http.Request) error {
+	since, err := parseSince(r)
+	if err != nil {
+		return err
+	}
+	all, err := h.Notifier.Availability(r.Context(), since, r.URL.Query()["service"])
+	if err != nil {
+		return err
+	}
+	return httpx.WriteJSON(w, http.StatusOK, all)
+}
+
+func parseSince(r *http.Request) (time.Time, error) {
+	text := cmp.Or(r.URL.Query().Get("since"), "24h")
 	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
 		return time.Now().Add(-ago), nil
 	}

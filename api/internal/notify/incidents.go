@@ -18,10 +18,28 @@ func (n *Notifier) Incidents(ctx context.Context, since time.Time, names []strin
 	if err != nil {
 		return list, err
 	}
-	if why := n.notRecording(ctx); why != "" {
-		list.Warnings = append(list.Warnings, "nothing is recorded now: "+why)
-	}
+	list.Warnings = append(list.Warnings, n.warnIfNotRecording(ctx)...)
 	return list, nil
+}
+
+// Availability returns when the named services, or else all, were up since a time.
+func (n *Notifier) Availability(ctx context.Context, since time.Time, names []string) (all satl.Availability, err error) {
+	n.mu.Lock()
+	gap := n.state.gap
+	n.mu.Unlock()
+	n.Cluster.Store().View(func(tx store.ReadTx) { all, err = n.incidents.Availability(tx, since, time.Now(), gap, names...) })
+	if err != nil {
+		return all, err
+	}
+	all.Warnings = n.warnIfNotRecording(ctx)
+	return all, nil
+}
+
+func (n *Notifier) warnIfNotRecording(ctx context.Context) []string {
+	if why := n.notRecording(ctx); why != "" {
+		return []string{"nothing is recorded now: " + why}
+	}
+	return nil
 }
 
 // notRecording returns why no incidents are recorded, or "".

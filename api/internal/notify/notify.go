@@ -82,6 +82,8 @@ type State struct {
 	Incidents  []string // about a missing leader
 	Deliveries satl.Deliveries
 	Stuck      string // why it cannot plan messages
+
+	gap incident.Gap // that no leader has recorded yet
 }
 
 // State returns the state of this node.

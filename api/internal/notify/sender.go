@@ -121,7 +121,7 @@ func (s *sender) pass(ctx context.Context, set settings) time.Duration {
 		s.Log.Warn("cannot record incidents or plan notifications", "err", err)
 		stuck = err.Error()
 	}
-	s.update(func(state *State) { state.Stuck = stuck })
+	s.update(func(state *State) { state.Stuck, state.gap = stuck, s.mark.Gap(time.Now()) })
 	return max(pause, rest)
 }
 
@@ -134,7 +134,7 @@ func (s *sender) follow(missing error) {
 		s.mark.Miss(missing)
 	}
 	s.update(func(state *State) {
-		state.Stuck = ""
+		state.Stuck, state.gap = "", s.mark.Gap(time.Now())
 		if s.own.Pending == nil { // the next leader's calls count
 			state.Deliveries.Webhook = satl.Delivery{}
 		}

@@ -29,7 +29,7 @@ func TestOpenAPI(t *testing.T) {
 	manager, worker := checkedAPI{s.Nodes[0], file, succeeded}, checkedAPI{s.Nodes[1], file, succeeded}
 	workerID := harness.Node(t, worker.Daemon)
 
-	for _, list := range []string{"status", "incidents", "notifications", "apps", "volumes"} {
+	for _, list := range []string{"status", "incidents", "availability", "notifications", "apps", "volumes"} {
 		manager.call(200, "GET /"+list, "") // an empty list may be null
 	}
 	manager.callServices()
@@ -247,6 +247,7 @@ func (a checkedAPI) callVolumes(otherNode string) {
 func (a checkedAPI) callCluster() {
 	a.await("GET /incidents?since=1h&service=sick&service=web", "", `"Title"`)
 	a.call(200, "GET /incidents", "")
+	a.await("GET /availability?since=1h&service=sick&service=web", "", `"Periods"`)
 	a.call(200, "GET /swarm/backup", "")
 	a.call(200, "POST /swarm/backup", `{"Passphrase": "a long passphrase"}`)
 	node := "/nodes/" + harness.Node(a.T, a.Daemon)

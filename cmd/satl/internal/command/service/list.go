@@ -3,9 +3,7 @@
 package service
 
 import (
-	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -49,57 +47,8 @@ func tableWith(services []swarm.Service) string {
 	return format + "{{$ports}}"
 }
 
-// portRange is consecutive bindings on one address.
-type portRange struct {
-	portaddr.Binding
-	more uint32 // after the first
-}
-
-func (r portRange) String() string {
-	host := "*"
-	if r.Addr.Is6() {
-		host = "[" + r.Addr.String() + "]"
-	} else if r.Addr.Is4() {
-		host = r.Addr.String()
-	}
-	if r.more == 0 {
-		return fmt.Sprintf("%s:%d->%d/%s", host, r.Published, r.Target, r.Proto)
-	}
-	return fmt.Sprintf("%s:%d-%d->%d-%d/%s", host, r.Published, r.Published+r.more, r.Target, r.Target+r.more, r.Proto)
-}
-
-func (r portRange) precedes(b portaddr.Binding) bool {
-	next := r.Binding
-	next.Published += r.more + 1
-	next.Target += r.more + 1
-	return b == next
-}
-
 // portsColumn lists ports as docker does, without those in host mode, but with their addresses.
 func portsColumn(ports []swarm.PortConfig) string {
-	var bindings []portaddr.Binding
-	for _, p := range ports {
-		if p.PublishMode == swarm.PortConfigPublishModeHost {
-			continue
-		}
-		for _, a := range portaddr.Addrs(p.Name) {
-			bindings = append(bindings, portaddr.Binding{Port: portaddr.Of(p), Addr: a})
-		}
-	}
-	slices.SortFunc(bindings, func(a, b portaddr.Binding) int {
-		return cmp.Or(netip.Addr.Compare(a.Addr, b.Addr), cmp.Compare(a.Proto, b.Proto), cmp.Compare(a.Published, b.Published))
-	})
-	var ranges []portRange
-	for _, b := range bindings {
-		if last := len(ranges) - 1; last >= 0 && ranges[last].precedes(b) {
-			ranges[last].more++
-		} else {
-			ranges = append(ranges, portRange{Binding: b})
-		}
-	}
-	texts := make([]string, len(ranges))
-	for i, r := range ranges {
-		texts[i] = r.String()
-	}
-	return strings.Join(texts, ", ")
+	inHostMode := func(p swarm.PortConfig) bool { return p.PublishMode == swarm.PortConfigPublishModeHost }
+	return strings.Join(portaddr.Ranges(slices.DeleteFunc(slices.Clone(ports), inHostMode)), ", ")
 }
