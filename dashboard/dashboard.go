@@ -17,6 +17,8 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/klauspost/compress/gzhttp"
+
+	"satld/dashboard/internal/timeline"
 )
 
 const (
@@ -55,7 +57,7 @@ func New(cfg Config) http.Handler {
 	mux.HandleFunc("/{$}", func(w http.ResponseWriter, r *http.Request) { d.serve(w, r, "", d.overview) })
 	mux.HandleFunc("/service", func(w http.ResponseWriter, r *http.Request) {
 		name := r.URL.Query().Get("name")
-		d.serve(w, r, "service "+name, func(ctx context.Context) (page, error) { return d.service(ctx, name) })
+		d.serve(w, r, "service "+name, func(ctx context.Context, window timeline.Window) (page, error) { return d.service(ctx, name, window) })
 	})
 	mux.HandleFunc("/assets/{file}", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "private, max-age=86400")
@@ -99,13 +101,21 @@ type response struct {
 	err    error
 }
 
-// serve sends the page that read returns. Viewers of the same key share the work.
-func (d *dashboard) serve(w http.ResponseWriter, r *http.Request, key string, read func(context.Context) (page, error)) {
-	resp := d.pages.get(key, func() (response, time.Duration) {
+// serve sends the page that read returns. Viewers of the same key and window share the work.
+func (d *dashboard) serve(w http.ResponseWriter, r *http.Request, key string, read func(context.Context, timeline.Window) (page, error)) {
+	window, err := windowNamed(r.URL.Query().Get(windowParameter))
+	if err != nil {
+		render(nil, err).send(w)
+		return
+	}
+	d.pages.get(window.Name+" "+key, func() (response, time.Duration) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), readTimeout)
 		defer cancel()
-		return render(read(ctx)), pageLifetime
-	})
+		return render(read(ctx, window)), pageLifetime
+	}).send(w)
+}
+
+func (resp response) send(w http.ResponseWriter) {
 	if resp.err != nil {
 		http.Error(w, resp.err.Error(), http.StatusInternalServerError)
 		return

@@ -57,6 +57,7 @@ func newDaemon(services ...satl.Diagnosis) *daemon {
 		"/satl/v1/services/id/health":   satl.Health{},
 		"/satl/v1/services/id/versions": satl.Versions{},
 		"/satl/v1/services/id/history":  satl.History{},
+		"/satl/v1/availability":         satl.Availability{At: now},
 		"/services/id":                  swarm.Service{},
 		"/tasks":                        []swarm.Task{},
 		"/info":                         map[string]swarm.Info{"Swarm": {LocalNodeState: swarm.LocalNodeStateActive, ControlAvailable: true}},
@@ -112,7 +113,7 @@ func TestOverview(t *testing.T) {
 		rolledBack("recent", time.Minute), rolledBack("old", time.Hour),
 	).page(t, "/", "", http.StatusOK)
 	reads(t, page, "2 of 4 services healthy", "Problems web down for 3 min · 0/2 serving nothing listens on 8080 refused x 3 Try Run satl health",
-		"Rollouts cart updating", "rolling out", "recent was rolled back", "Services shop 2 of 3 healthy", "Without a stack 0 of 1", "Nodes", "node1 ready")
+		"Rollouts cart updating", "rolling out", "recent was rolled back", "Services", "shop 2 of 3 healthy", "Without a stack 0 of 1", "Nodes", "node1 ready")
 	if strings.Contains(page, "old was rolled back") {
 		t.Error("the overview shows a failure of an hour ago")
 	}
@@ -161,13 +162,13 @@ func TestServicePage(t *testing.T) {
 	}}
 	start := now.Add(-time.Hour)
 	d.answers["/satl/v1/services/id/history"] = satl.History{
-		Step: 15 * time.Minute, Missing: []string{"node2 does not answer"}, Deploys: []satl.Deploy{{At: start.Add(15 * time.Minute), Version: 7}},
+		Step: 15 * time.Minute, Missing: []string{"node2 does not answer"},
 		Points: []satl.Point{{At: start}, {Passed: 999, Failed: 1, Latency: 4 * time.Millisecond}, {}, {Failed: 2, Latency: 2 * time.Millisecond, Usage: &satl.Usage{CPU: 0.25, Memory: 3 << 20}}},
 	}
 	page := d.page(t, "/service?name=web", "", http.StatusOK)
-	reads(t, page, "web down for 3 min crashes", "0 of 2", "999 passed 3 failed", "45 min ago: version 7", "node2 does not answer",
+	reads(t, page, "web down for 3 min crashes", "0 of 2", "999 passed 3 failed", "node2 does not answer",
 		"latency 2.0 ms peak 4.0 ms", "CPU 25.0 %", "Memory 3 MiB", "web.2 not serving", "failed 0 s ago, in 1.0 ms HTTP 503", "web.1 serving")
-	for what, want := range map[string]string{"the deploy": `cx="25.00%"`, "the one failure": `x="1.1" y="52" width=".8" height="12"`, "the gap": `d="M1 9L2 9M3 54L4 54"`} {
+	for what, want := range map[string]string{"the one failure": `x="1.1" y="52" width=".8" height="12"`, "the gap": `d="M1 9L2 9M3 54L4 54"`} {
 		if !strings.Contains(page, want) {
 			t.Errorf("%s is not drawn: no %s in\n%s", what, want, page)
 		}
@@ -222,7 +223,6 @@ func TestViewersShareTheWork(t *testing.T) {
 
 func TestRevisions(t *testing.T) {
 	d := newDaemon(satl.Diagnosis{ID: "id", Version: 271, State: satl.Healthy})
-	d.answers["/satl/v1/services/id/history"] = satl.History{Points: []satl.Point{{At: now.Add(-time.Hour)}}, Step: time.Hour, Deploys: []satl.Deploy{{At: now.Add(-9 * time.Minute), Version: 271}, {At: now.Add(-5 * time.Minute), Version: 271}}}
 	d.answers["/satl/v1/services/id/versions"] = satl.Versions{
 		Versions: []satl.Version{{Version: 271, Revision: 2}, {Version: 33, Revision: 2}},
 		Revisions: []satl.Revision{
@@ -231,7 +231,7 @@ func TestRevisions(t *testing.T) {
 		},
 	}
 	page := d.page(t, "/service?name=web", "pw", http.StatusOK)
-	reads(t, page, "Revision 2", "9 min ago: an earlier revision", "5 min ago: revision 2", "Revision 2 app:2 5 min ago · completed, stable · 3 running command, labels +", "Revision 1 app:1 failed · 0 running")
+	reads(t, page, "Revision 2", "Revision 2 app:2 5 min ago · completed, stable · 3 running command, labels +", "Revision 1 app:1 failed · 0 running")
 	if strings.Contains(page, "SECRET") || strings.Contains(page, "+<b>") || strings.Contains(page, "271") {
 		t.Errorf("the page has a value, markup or a version:\n%s", page)
 	}

@@ -17,7 +17,6 @@ type hour struct {
 	Steps          int
 	Passed, Failed uint64
 	Bars           []bar
-	Deploys        []deploy
 	Charts         []chart
 	Missing        []string
 }
@@ -32,17 +31,12 @@ type bar struct {
 // Top returns where the part for passes begins.
 func (b bar) Top() int { return 48 - b.Up }
 
-type deploy struct {
-	X     string // a percentage
-	Title string
-}
-
 type chart struct {
 	Name, Last, Peak string // Last is empty without any value
 	Line, Area       string // SVG paths
 }
 
-func hourOf(h satl.History, revisions []satl.Revision, now time.Time) hour {
+func hourOf(h satl.History, now time.Time) hour {
 	out := hour{Steps: len(h.Points), Missing: h.Missing}
 	if out.Steps == 0 {
 		return out
@@ -53,20 +47,6 @@ func hourOf(h satl.History, revisions []satl.Revision, now time.Time) hour {
 			title := fmt.Sprintf("%s ago: %d passed, %d failed", moment{p.At, now}.Age(), p.Passed, p.Failed)
 			out.Bars = append(out.Bars, bar{x, barHeight(p.Passed, all), barHeight(p.Failed, all), title})
 		}
-	}
-	for _, d := range h.Deploys {
-		x := float64(d.At.Sub(h.Points[0].At)) / float64(h.Step) / float64(out.Steps)
-		name := "an earlier revision"
-		if len(revisions) == 0 { // an older daemon
-			name = fmt.Sprint("version ", d.Version)
-		}
-		for _, r := range revisions {
-			if !r.CreatedAt.IsZero() && !r.CreatedAt.After(d.At) {
-				name = fmt.Sprint("revision ", r.Number)
-			}
-		}
-		title := fmt.Sprintf("%s ago: %s, %s", moment{d.At, now}.Age(), name, imageName(d.Image))
-		out.Deploys = append(out.Deploys, deploy{fmt.Sprintf("%.2f%%", 100*min(max(x, 0), 1)), title})
 	}
 	latency, cpu, memory := make(series), make(series), make(series)
 	for x, p := range h.Points {

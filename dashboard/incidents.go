@@ -5,20 +5,21 @@ package dashboard
 import (
 	"cmp"
 	"context"
-	"net/url"
 	"slices"
 	"time"
 
 	"github.com/containerd/errdefs"
 
 	"satld/api/satl"
+	"satld/dashboard/internal/timeline"
 )
 
-// mostIncidents limits the incidents on a page. Deploys make room for problems.
+// mostIncidents limits the incidents on a page.
 const mostIncidents = 20
 
-// incidents is the section about the last 24 hours.
+// incidents is the section about what has gone wrong during a window.
 type incidents struct {
+	Window   timeline.Window
 	Shown    []incident // newest first
 	More     int
 	Warnings []string
@@ -42,26 +43,18 @@ var unquoted = map[satl.ProblemKind]string{
 	satl.RolloutPaused: "the rollout is paused after a failure",
 }
 
-// incidents returns those of the named services, or else all.
-func (d *dashboard) incidents(ctx context.Context, services ...string) incidents {
+// incidents returns those of the named service, or for "" all. A deploy that has not failed is only a mark on its line.
+func (d *dashboard) incidents(ctx context.Context, window timeline.Window, service string) incidents {
 	var list satl.Incidents
-	switch err := d.API(ctx, "/satl/v1/incidents?"+url.Values{"service": services}.Encode(), &list); {
+	switch err := d.API(ctx, "/satl/v1/incidents?"+pastQuery(window, service), &list); {
 	case errdefs.IsNotFound(err): // an earlier release
 		return incidents{}
 	case err != nil:
-		return incidents{Warnings: []string{err.Error()}}
+		return incidents{Window: window, Warnings: []string{err.Error()}}
 	}
-	list.Incidents = list.Folded()
-	section := incidents{More: max(len(list.Incidents)-mostIncidents, 0), Warnings: list.Warnings}
-	excess := section.More
-	kept := slices.DeleteFunc(list.Incidents, func(in satl.Incident) bool {
-		if excess == 0 || in.Kind != satl.FindingDeploy {
-			return false
-		}
-		excess--
-		return true
-	})
-	for _, in := range slices.Backward(kept[excess:]) {
+	all := slices.DeleteFunc(list.Folded(), func(in satl.Incident) bool { return in.Kind == satl.FindingDeploy })
+	section := incidents{Window: window, More: max(len(all)-mostIncidents, 0), Warnings: list.Warnings}
+	for _, in := range slices.Backward(all[section.More:]) {
 		shown := incident{
 			ID: in.ID, Title: in.Title, Words: in.Name + " " + in.Stack, Look: lookOfIncident(in),
 			Start: moment{in.Start, list.At}, Duration: in.Duration.Round(time.Second), Ongoing: in.End.IsZero(),
@@ -76,7 +69,7 @@ func (d *dashboard) incidents(ctx context.Context, services ...string) incidents
 
 func lookOfIncident(in satl.Incident) satl.State {
 	switch {
-	case in.Kind == satl.FindingDeploy, in.Kind == satl.FindingAddress:
+	case in.Kind == satl.FindingAddress:
 		return satl.Updating
 	case in.Downtime > 0:
 		return satl.Down

@@ -14,6 +14,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/dashboard/internal/timeline"
 )
 
 const (
@@ -27,8 +28,11 @@ const (
 type overview struct {
 	Node               string
 	Alerts, Warnings   []string // about the cluster
-	Total, Healthy     int
-	Counts             []count // the worst first
+	Total              int
+	Active, Healthy    int                 // without the idle services
+	Counts             []count[satl.State] // the worst first
+	Idle               []count[satl.Idle]
+	Availability       availability
 	Problems, Rollouts cards
 	Stacks             []stack
 	Nodes              []node
@@ -38,22 +42,37 @@ type overview struct {
 func (overview) template() string { return "overview" }
 
 // count is the number of services in a state.
-type count struct {
-	State satl.State
+type count[S satl.State | satl.Idle] struct {
+	State S
 	N     int
+}
+
+// countsOf returns the states that have services, in the given order.
+func countsOf[S satl.State | satl.Idle](numbers map[S]int, order ...S) (counts []count[S]) {
+	for _, state := range order {
+		if numbers[state] > 0 {
+			counts = append(counts, count[S]{state, numbers[state]})
+		}
+	}
+	return counts
 }
 
 // cards are services that the overview explains.
 type cards struct {
-	Shown []diagnosis
+	Shown []card
 	More  int
+}
+
+type card struct {
+	diagnosis
+	URL string
 }
 
 // stack has the services of a stack, the worst first. Those without a stack have one without a name.
 type stack struct {
-	Name     string
-	Healthy  int
-	Services []satl.Diagnosis
+	Name            string
+	Active, Healthy int // without the idle services
+	Services        []row
 }
 
 // node is a row of the table of nodes.
@@ -62,12 +81,17 @@ type node struct {
 	Look satl.State // the state of a service whose colour and shape it gets
 }
 
-func (d *dashboard) overview(ctx context.Context) (page, error) {
+func (d *dashboard) overview(ctx context.Context, window timeline.Window) (page, error) {
 	status, err := d.status(ctx, "")
 	if err != nil {
 		return nil, err
 	}
-	o := overview{Node: status.Node, Alerts: status.Problems, Warnings: status.Warnings, Total: len(status.Services), Stacks: stacksOf(status.Services)}
+	o := overview{Node: status.Node, Alerts: status.Problems, Warnings: status.Warnings, Total: len(status.Services)}
+	o.Availability.Window = window
+	if !status.Local {
+		o.Availability, o.Incidents = d.availability(ctx, window, ""), d.incidents(ctx, window, "")
+	}
+	o.Stacks = stacksOf(status.Services, o.Availability)
 	explain := func(to *cards, s satl.Diagnosis) {
 		if len(to.Shown) == mostCards {
 			to.More++
@@ -77,11 +101,16 @@ func (d *dashboard) overview(ctx context.Context) (page, error) {
 		if s.Problem != nil || s.LastFailure != nil {
 			q = d.quoterOf(ctx, s)
 		}
-		to.Shown = append(to.Shown, q.diagnosis(s, status.At))
+		to.Shown = append(to.Shown, card{q.diagnosis(s, status.At), pageURL(s.Name, window)})
 	}
-	counts := make(map[satl.State]int)
+	counts, idle := make(map[satl.State]int), make(map[satl.Idle]int)
 	for _, s := range status.Services {
-		counts[s.State]++
+		if s.Idle != "" {
+			idle[s.Idle]++
+		} else {
+			counts[s.State]++
+			o.Active++
+		}
 		switch r := s.Rollout; {
 		case s.State.Broken():
 			explain(&o.Problems, s)
@@ -90,17 +119,10 @@ func (d *dashboard) overview(ctx context.Context) (page, error) {
 			explain(&o.Rollouts, s)
 		}
 	}
-	o.Healthy = counts[satl.Healthy]
-	for _, state := range satl.States {
-		if counts[state] > 0 {
-			o.Counts = append(o.Counts, count{state, counts[state]})
-		}
-	}
+	o.Healthy, o.Counts = counts[satl.Healthy], countsOf(counts, satl.States...)
+	o.Idle = countsOf(idle, satl.IdleFinished, satl.IdleScheduled, satl.IdleStopped)
 	for _, n := range status.Nodes {
 		o.Nodes = append(o.Nodes, node{n, lookOf(n)})
-	}
-	if !status.Local {
-		o.Incidents = d.incidents(ctx)
 	}
 	return o, nil
 }
@@ -122,16 +144,22 @@ func (o overview) Title() string {
 	for _, c := range o.Counts {
 		parts = append(parts, fmt.Sprint(c.N, " ", c.State))
 	}
+	for _, c := range o.Idle {
+		parts = append(parts, fmt.Sprint(c.N, " ", c.State))
+	}
 	return cmp.Or(strings.Join(parts, ", "), "no services")
 }
 
 // stacksOf returns the stacks by name, and then the other services.
-func stacksOf(services []satl.Diagnosis) (stacks []stack) {
+func stacksOf(services []satl.Diagnosis, a availability) (stacks []stack) {
 	byName := make(map[string]stack)
 	for _, s := range services {
 		st := byName[s.Stack]
-		st.Name, st.Services = s.Stack, append(st.Services, s)
-		if s.State == satl.Healthy {
+		st.Name, st.Services = s.Stack, append(st.Services, rowOf(s, a))
+		if s.Idle == "" {
+			st.Active++
+		}
+		if s.Idle == "" && s.State == satl.Healthy {
 			st.Healthy++
 		}
 		byName[s.Stack] = st

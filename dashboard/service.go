@@ -16,6 +16,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"satld/api/satl"
+	"satld/dashboard/internal/timeline"
 )
 
 // mostTasks limits the tasks on a service's page. Those with failures come first.
@@ -26,7 +27,9 @@ type service struct {
 	Node        string
 	Alerts      []string // about the cluster
 	Warnings    []string // likewise
+	Overview    string   // its address
 	Service     diagnosis
+	Look        look
 	Budget      satl.Budget
 	Probed      bool
 	FailingOpen bool
@@ -34,18 +37,20 @@ type service struct {
 	MoreTasks   int
 
 	// A section that cannot be read has an error, and the page shows the others.
-	Hour        hour
-	HourErr     error
-	Revision    uint64 // the current one; 0 if it is not known
-	Versions    []version
-	VersionsErr error
-	Incidents   incidents
+	Availability availability
+	Line         *timeline.Line // may be nil
+	Hour         hour
+	HourErr      error
+	Revision     uint64 // the current one; 0 if it is not known
+	Versions     []version
+	VersionsErr  error
+	Incidents    incidents
 }
 
 func (service) template() string { return "service" }
 
 // Title returns the text of the browser's tab.
-func (s service) Title() string { return fmt.Sprint(s.Service.Name, " ", s.Service.State) }
+func (s service) Title() string { return fmt.Sprint(s.Service.Name, " ", s.Look) }
 
 type task struct {
 	ID, Name, Node, State, Verdict string
@@ -90,7 +95,7 @@ type record struct {
 	Quote                quote
 }
 
-func (d *dashboard) service(ctx context.Context, name string) (page, error) {
+func (d *dashboard) service(ctx context.Context, name string, window timeline.Window) (page, error) {
 	if name == "" {
 		return nil, errdefs.ErrNotFound.WithMessage("the address names no service")
 	}
@@ -104,7 +109,7 @@ func (d *dashboard) service(ctx context.Context, name string) (page, error) {
 	var (
 		s, now   = status.Services[0], status.At
 		path     = "/satl/v1/services/" + s.ID
-		p        = service{Node: status.Node, Alerts: status.Problems, Warnings: status.Warnings}
+		p        = service{Node: status.Node, Alerts: status.Problems, Warnings: status.Warnings, Overview: pageURL("", window), Look: lookOfService(s)}
 		health   satl.Health
 		history  satl.History
 		versions satl.Versions
@@ -118,10 +123,11 @@ func (d *dashboard) service(ctx context.Context, name string) (page, error) {
 		return nil, err
 	}
 	p.VersionsErr = d.API(ctx, path+"/versions", &versions)
-	p.Incidents = d.incidents(ctx, s.Name)
+	p.Availability, p.Incidents = d.availability(ctx, window, s.Name), d.incidents(ctx, window, s.Name)
+	p.Line = p.Availability.lineOf(s)
 
 	q := d.quoterOf(ctx, s)
-	p.Service, p.Hour = q.diagnosis(s, now), hourOf(history, versions.Revisions, now)
+	p.Service, p.Hour = q.diagnosis(s, now), hourOf(history, now)
 	p.Budget, p.Probed, p.FailingOpen = health.Budget, health.Probed, health.FailingOpen
 	slices.SortStableFunc(health.Tasks, func(a, b satl.TaskHealth) int {
 		return cmp.Compare(slices.Index(satl.States, lookOfTask(a)), slices.Index(satl.States, lookOfTask(b)))

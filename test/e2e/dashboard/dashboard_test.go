@@ -28,6 +28,17 @@ type tab struct {
 	ctx context.Context
 }
 
+// openTab starts Chromium until the test ends.
+func openTab(t *testing.T) tab {
+	t.Helper()
+	ctx, stop, err := browser.Open(context.WithoutCancel(t.Context())) // stop ends it in order
+	if err != nil {
+		t.Skipf("SKIPPED: %v (on Debian, make test-long installs it)", err)
+	}
+	t.Cleanup(stop)
+	return tab{t, ctx}
+}
+
 func (b tab) do(steps ...chromedp.Action[chromedp.Void]) {
 	b.t.Helper()
 	if err := chromedp.Do(b.ctx, steps...); err != nil {
@@ -79,12 +90,7 @@ func satlDashboard(d *harness.Daemon, args ...string) string {
 
 func TestDashboardInChromium(t *testing.T) {
 	harness.Parallel(t)
-	ctx, stop, err := browser.Open(t.Context())
-	if err != nil {
-		t.Skipf("SKIPPED: %v (on Debian, make test-long installs it)", err)
-	}
-	defer stop()
-	b := tab{t, ctx}
+	b := openTab(t)
 
 	const hostile = `"><img/src=x/onerror=document.body.remove()><b/id=injected>`
 	const staysText = `!document.querySelector("main img, #injected")`
@@ -95,22 +101,22 @@ func TestDashboardInChromium(t *testing.T) {
 		"--env", "TOKEN=hunter2hunter2", "--container-label", "satl.health.action=unroute", "--stop-grace-period", "0s",
 		"--health-cmd", `test ! -e /tmp/bad || { echo 'probe`+hostile+`' $TOKEN; exit 1; }`, "--health-interval", "500ms", "--health-timeout", "20s",
 		"--health-retries", "1", "app:1", "sh", "-c", "echo from-the-log; exec sleep 1000")
-	d.Docker("service", "create", "-q", "-d", "--no-resolve-image", "--name", "idle", "--replicas", "0", "app:1")
+	d.Docker("service", "create", "-q", "-d", "--no-resolve-image", "--name", "spare", "--replicas", "0", "app:1")
 
 	b.do(chromedp.Navigate("http://" + addr + "/"))
-	b.await("all is healthy", `text.includes("2 of 2 services healthy") && (window.notReloaded = true)`)
+	b.await("all is healthy", `text.includes("1 of 1 service healthy") && (window.notReloaded = true)`)
 	b.do(chromedp.KeyEvent("/" + kb.Backspace + "web")) // unlike a keyboard, chromedp also types the shortcut
-	b.await("the filter hides the other service", `text.includes("web") && !text.includes("idle")`)
-	b.do(chromedp.KeyEvent(kb.Tab))
+	b.await("the filter hides the other service", `text.includes("web") && !text.includes("spare")`)
+	b.do(chromedp.KeyEvent(strings.Repeat(kb.Tab, 5))) // past the periods
 	b.await("the link has the focus", `(window.link = document.activeElement).href.endsWith("name=web")`)
 
 	d.Docker("exec", "web.1", "touch", "/tmp/bad")
-	b.await("the page shows the failure", fmt.Sprintf(`text.includes("1 of 2 services healthy") && text.includes(%q)`, "probe"+hostile+" [masked]"))
-	b.await("the page, its filter and its focus have stayed", `window.notReloaded && !text.includes("idle") && document.activeElement === window.link`)
+	b.await("the page shows the failure", fmt.Sprintf(`text.includes("0 of 1 service healthy") && text.includes(%q)`, "probe"+hostile+" [masked]"))
+	b.await("the page, its filter and its focus have stayed", `window.notReloaded && !text.includes("spare") && document.activeElement === window.link`)
 	b.await("names stay text", fmt.Sprintf(`text.includes(%q) && text.includes(%q) && %s`, "stack"+hostile, "node"+hostile, staysText))
 
 	b.do(chromedp.KeyEvent(kb.Enter))
-	b.await("the service's page has its history", `document.querySelector(".strip rect.down") && document.querySelector(".strip .deploy")`)
+	b.await("the service's page has its history", `document.querySelector(".strip rect.down") && document.querySelector(".line .deploy title")`)
 	b.await("a task is opened and the cause selected", `document.querySelector("#tasks details").open = true,
 		getSelection().selectAllChildren(document.querySelector(".cause")), window.newest = document.querySelector(".probe")`)
 	b.await("another probe arrives", `document.querySelector(".probe") !== window.newest`)
@@ -139,5 +145,5 @@ func TestDashboardInChromium(t *testing.T) {
 	b.do(chromedp.Navigate(strings.Replace(satlDashboard(d, "--password-file", password), "//", "//me:sesame@", 1)))
 	b.await("satl dashboard shows the log with a password", `text.includes("from-the-log") && text.includes("[masked]")`)
 	d.Term()
-	b.await("the page says why it is stale", `/Stale.*Cannot connect to satld/.test(text) && text.includes("1 of 2 services healthy")`)
+	b.await("the page says why it is stale", `/Stale.*Cannot connect to satld/.test(text) && text.includes("0 of 1 service healthy")`)
 }

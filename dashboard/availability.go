@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package dashboard
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/containerd/errdefs"
+
+	"satld/api/satl"
+	"satld/dashboard/internal/timeline"
+)
+
+// windowParameter is the one in the address of a page that chooses its window.
+const windowParameter = "last"
+
+// windowNamed returns the window with a name, or the default for "". The error is a notice.
+func windowNamed(name string) (timeline.Window, error) {
+	if name == "" {
+		return timeline.Default, nil
+	}
+	var names []string
+	for _, w := range timeline.Windows {
+		if w.Name == name {
+			return w, nil
+		}
+		names = append(names, w.Name)
+	}
+	text := fmt.Sprintf("The parameter `%s` is %q: want one of %s.", windowParameter, name, strings.Join(names, ", "))
+	return timeline.Window{}, notice{"No such period", text, http.StatusBadRequest}
+}
+
+// availability has the lines of a page.
+type availability struct {
+	Window   timeline.Window
+	Choices  []choice
+	Warnings []string
+	lines    map[string]*timeline.Line // by the IDs of services; nil if the daemon has not told
+}
+
+// choice is a link to the same page with another window.
+type choice struct {
+	Title, URL string
+	Current    bool
+}
+
+// Known reports whether the page has lines.
+func (a availability) Known() bool { return a.lines != nil }
+
+// Legend returns one bar of each level.
+func (availability) Legend() (runs []timeline.Run) {
+	for _, l := range timeline.Levels {
+		runs = append(runs, timeline.Run{Level: l, To: 1})
+	}
+	return runs
+}
+
+// Marks returns one mark of each kind, for the legend.
+func (availability) Marks() []timeline.Mark { return []timeline.Mark{{}, {Failed: true}} }
+
+// availability returns the line of the named service, or for "" those of all.
+func (d *dashboard) availability(ctx context.Context, window timeline.Window, service string) availability {
+	a := availability{Window: window}
+	for _, w := range timeline.Windows {
+		a.Choices = append(a.Choices, choice{w.Title, pageURL(service, w), w == window})
+	}
+	var all satl.Availability
+	switch err := d.API(ctx, "/satl/v1/availability?"+pastQuery(window, service), &all); {
+	case errdefs.IsNotFound(err):
+		a.Warnings = []string{"this release of satld does not tell when services were up"}
+		return a
+	case err != nil:
+		a.Warnings = []string{err.Error()}
+		return a
+	}
+	a.Warnings, a.lines = all.Warnings, make(map[string]*timeline.Line, len(all.Services))
+	grid := window.Grid(all.At.Local())
+	for _, s := range all.Services {
+		a.lines[s.ID] = new(grid.Draw(s))
+	}
+	return a
+}
+
+// lineOf returns the line of a service, or nil.
+func (a availability) lineOf(s satl.Diagnosis) *timeline.Line {
+	line := a.lines[s.ID]
+	if line != nil && (s.Job || s.Idle == satl.IdleFinished) { // it is not meant to stay up
+		line.Percent = ""
+	}
+	return line
+}
+
+// pastQuery returns the query for the incidents or the availability of a service, or for "" of all.
+func pastQuery(w timeline.Window, service string) string {
+	query := url.Values{"since": {w.Length.String()}}
+	if service != "" {
+		query.Set("service", service)
+	}
+	return query.Encode()
+}
+
+// pageURL returns the address of a service's page, or for "" of the overview.
+func pageURL(service string, w timeline.Window) string {
+	path, query := "./", url.Values{}
+	if service != "" {
+		path = "service"
+		query.Set("name", service)
+	}
+	if w != timeline.Default {
+		query.Set(windowParameter, w.Name)
+	}
+	return (&url.URL{Path: path, RawQuery: query.Encode()}).String()
+}

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package dashboard
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"satld/api/satl"
+	"satld/dashboard/internal/timeline"
+)
+
+// mostPorts limits the ports in a row. The page of the service has all.
+const mostPorts = 3
+
+// row is a service in the list of the overview.
+type row struct {
+	ID, Name, URL string
+	Look          look
+	Status        string // "healthy 2/2 · 1 note"
+	Ports         string
+	Words         string         // for the filter
+	Line          *timeline.Line // may be nil
+}
+
+// look is the word for how a service is, and the class with its colour and shape: a satl.State or a satl.Idle.
+type look string
+
+func lookOfService(s satl.Diagnosis) look { return cmp.Or(look(s.Idle), look(s.State)) }
+
+func rowOf(s satl.Diagnosis, a availability) row {
+	r := row{ID: s.ID, Name: s.Name, URL: pageURL(s.Name, a.Window), Look: lookOfService(s), Line: a.lineOf(s)}
+	switch {
+	case s.Idle != "":
+		r.Status = string(s.Idle)
+	case s.Job:
+		r.Status = string(s.State) + " job"
+	default:
+		r.Status = fmt.Sprintf("%s %d/%d", s.State, s.Serving, s.Desired)
+	}
+	if s.Idle != "" && !s.NextRun.IsZero() {
+		r.Status += " · next run " + s.NextRun.Local().Format("Jan 2 15:04 MST")
+	}
+	if n := len(s.Notes); n == 1 {
+		r.Status += " · 1 note"
+	} else if n > 1 {
+		r.Status += fmt.Sprintf(" · %d notes", n)
+	}
+	r.Ports = strings.Join(s.Ports[:min(len(s.Ports), mostPorts)], ", ")
+	if more := len(s.Ports) - mostPorts; more > 0 {
+		r.Ports += fmt.Sprintf(" and %d more", more)
+	}
+	r.Words = strings.Join(append([]string{s.Name, s.Stack, string(r.Look)}, s.Ports...), " ")
+	return r
+}
