@@ -93,6 +93,10 @@ func (j *journal) recordCrashes(d satl.Diagnosis, c crashes) {
 	if e.Counted == nil {
 		e.Counted = map[string]time.Time{}
 	}
+	deploy := j.last(key{f.Subject, topicDeploy})
+	if deploy != nil && deploy.Start.After(loop.Later(e.Start, e.Resumed)) && !deploy.Start.After(f.Since) {
+		e.Earlier, e.Resumed = e.Crashes, f.Since
+	}
 	for _, t := range c.tasks {
 		e.Crashes++
 		e.LastCrash = loop.Later(e.LastCrash, orchestrator.Since(t))
@@ -103,7 +107,7 @@ func (j *journal) recordCrashes(d satl.Diagnosis, c crashes) {
 	}
 }
 
-// repeatedCrashes returns a finding for each service that has crashed again and again, and was not deployed since.
+// repeatedCrashes returns a finding for each service that has crashed again and again since its last deploy.
 func (j *journal) repeatedCrashes(services []satl.Diagnosis) (all sightings) {
 	for _, d := range services {
 		e := j.last(key{Service(d.Name), topicHealth})
@@ -111,17 +115,17 @@ func (j *journal) repeatedCrashes(services []satl.Diagnosis) (all sightings) {
 			continue
 		}
 		deploy := j.last(key{e.Subject, topicDeploy})
-		if deploy != nil && deploy.Start.After(e.LastCrash) {
+		if deploy != nil && deploy.Start.After(e.LastCrash) || e.Crashes-e.Earlier < repeated {
 			continue
 		}
-		f := satl.Finding{Subject: e.Subject, Incident: e.id(), Since: e.Start, Advice: "`satl status " + d.Name + "` has the last failure, with its log."}
+		f := satl.Finding{Subject: e.Subject, Incident: e.id(), Since: loop.Later(e.Start, e.Resumed), Advice: "`satl status " + d.Name + "` has the last failure, with its log."}
 		if undone := deploy != nil && deploy.Deploy.Rollback; !undone {
 			f.Advice = strings.TrimSpace(e.AfterDeploy + " " + f.Advice)
 		}
 		if n := len(e.Causes); n > 0 {
 			f.Problem, f.Cause = e.Causes[n-1].Problem, e.Causes[n-1].Text
 		}
-		all.add(topicHealth, f, satl.FindingCrashes, fmt.Sprintf("%s keeps crashing (%d times)", d.Name, e.Crashes))
+		all.add(topicHealth, f, satl.FindingCrashes, fmt.Sprintf("%s keeps crashing (%d times)", d.Name, e.Crashes-e.Earlier))
 	}
 	return all
 }

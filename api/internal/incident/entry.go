@@ -48,6 +48,10 @@ type entry struct {
 	LastCrash time.Time            `json:",omitzero"`
 	Counted   map[string]time.Time `json:",omitempty"` // the last crash on each node, by that node's clock
 
+	// Earlier is how many of Crashes came before the last deploy, and Resumed is when the first came after it.
+	Earlier int       `json:",omitzero"`
+	Resumed time.Time `json:",omitzero"`
+
 	Overload *entry `json:",omitempty"` // this incident at the end of its overload; it is shared, so never changed
 	Machine  string `json:",omitempty"` // the node whose loss or reboot the incident has followed
 	Reboot   bool   `json:",omitempty"` // this node was down because its machine restarted

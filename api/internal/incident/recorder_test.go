@@ -185,6 +185,34 @@ func TestRepeatedCrashes(t *testing.T) {
 	r.expect("0s+12s web crashed 6 times, and was down for 12s: exit code 3")
 }
 
+func TestCrashesCountFromTheLastDeploy(t *testing.T) {
+	r := newRig(t)
+	j := newJournal(nil, epoch)
+	var deploys []deploy
+	crash := func() (titles string) {
+		r.status.At = r.status.At.Add(time.Minute)
+		j.now = r.status.At
+		failed := &api.Task{NodeID: "n2", Status: api.TaskStatus{State: api.TaskStateFailed, Timestamp: ptypes.MustTimestampProto(r.status.At)}}
+		for _, f := range j.advance(observation{Status: r.status, deploys: deploys, crashes: map[string]crashes{"web": {tasks: []*api.Task{failed}, why: exits}}}) {
+			titles += f.Title
+		}
+		r.status.At = r.status.At.Add(time.Minute)
+		j.now = r.status.At
+		j.advance(observation{Status: r.status, deploys: deploys})
+		return titles
+	}
+	for release := range uint64(2) {
+		done := deployed{ServiceID: "id", Number: release + 1, Outcome: revision.Completed}
+		deploys = append(deploys, deploy{deployed: done, service: "web", start: r.status.At, end: r.status.At})
+		j.advance(observation{Status: r.status, deploys: deploys})
+		for i, want := range []string{"", "", "web keeps crashing (3 times)"} {
+			if got := crash(); got != want {
+				t.Errorf("crash %d of release %d: got %q, want %q", i+1, release+1, got, want)
+			}
+		}
+	}
+}
+
 func TestCrashLoopIsDownOnlyWhileNothingServes(t *testing.T) {
 	r := newRig(t)
 	for _, serving := range []uint64{0, 1, 0, 1} {
