@@ -37,7 +37,7 @@ func rowOf(s satl.Diagnosis, a availability) row {
 	case s.Job:
 		r.Status = string(s.State) + " job"
 	default:
-		r.Status = fmt.Sprintf("%s %d/%d", s.State, s.Serving, s.Desired)
+		r.Status = fmt.Sprintf("%s %d/%d", s.State, s.ServingReplicas(), s.Desired)
 	}
 	if s.Idle != "" && !s.NextRun.IsZero() {
 		r.Status += " · next run " + s.NextRun.Local().Format("Jan 2 15:04 MST")

@@ -135,6 +135,8 @@ type Diagnosis struct {
 	// and after a rollback.
 	LastFailure *Problem `json:",omitempty"`
 	Rollout     *Rollout `json:",omitempty"` // the last update, if there was one
+	// Step is what its start, its rollout or its job waits for. It is set only for selected services.
+	Step *Step `json:",omitempty"`
 	// Canaries is set while an update waits for them. They count as Serving only up to Desired.
 	Canaries *Canaries `json:",omitempty"`
 	Notes    []Note    `json:",omitempty"` // a healthy service can have them too
@@ -146,6 +148,9 @@ type Diagnosis struct {
 
 	Needs []string `json:",omitempty"` // the services that it requires or starts after
 }
+
+// ServingReplicas returns Serving, but at most Desired. During an update, a replica can have two tasks that serve.
+func (d Diagnosis) ServingReplicas() uint64 { return min(d.Serving, d.Desired) }
 
 // ProblemKind classifies a Problem for programs.
 type ProblemKind string
@@ -196,6 +201,7 @@ type Problem struct {
 	// Deploy names the deploy that has brought the task a short time ago, and the command that undoes it. Advice begins with it.
 	Deploy string `json:",omitempty"`
 	// Tentative means that it may be no more than a slow start. The service can still be down, after a minute without a serving task.
+	// A LastFailure is tentative if it has not counted, because another service was not up.
 	Tentative bool `json:",omitempty"`
 
 	TaskID string    `json:",omitempty"`

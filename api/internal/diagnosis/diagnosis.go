@@ -51,6 +51,8 @@ type Input struct {
 	IgnoredLabels []string          // warnings about misspelled ones
 	Undone        uint64            // see undoneRevision
 
+	watches map[string]orchestrator.Watch // of a selected service
+
 	neighbours  neighbours   // see readNeighbours
 	apart       *satl.Note   // see readApart
 	awaitedPeer string       // see readAwaitedPeer
@@ -158,7 +160,7 @@ func Of(in Input) satl.Diagnosis {
 	if d.Job {
 		d.Serving, d.Stable, d.Desired = 0, 0, 0
 	}
-	d.Description, d.Probed = in.description(), in.probed()
+	d.Description, d.Probed, d.Step = in.description(), in.probed(), in.step(d.Canaries)
 	d.Notes = slices.Concat(in.portNotes(all), in.advisoryNotes(all, d.Problem), in.appNotes(), in.limitNotes(), in.notes(d))
 	return d
 }
@@ -294,13 +296,14 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 		return of(status, in.withdrawn)
 	case awaits && t.Status.State <= api.TaskStatePending && in.awaitsFailedJob(t): // a node would not help
 		return of(created(t), in.waiting)
+	case rollsOut && in.awaitsOldRoom(s):
 	case t.Status.State <= api.TaskStatePending && orchestrator.ErrorOf(t) != "":
 		unplaced := of(created(t), in.placementProblem) // the scheduler renews the status with each new reason
 		early := in.Now.Sub(created(t)) < orchestrator.PendingLimit
 		unplaced.tentative = early && rollsOut && s.serving > 0 && unplaced.explain().Kind == satl.Placement // the old task may make room
 		return unplaced
 	case !s.failingSince.IsZero() && (!awaits || in.Now.Before(orchestrator.StartedAt(t))): // else the wait keeps it down
-		return trouble{explain: func() *satl.Problem { return in.slotFailure(s) }, since: s.failingSince}
+		return trouble{explain: func() *satl.Problem { return in.slotFailure(s) }, since: s.failingSince, tentative: in.mayBeExcused(t)}
 	case awaits:
 		wait := of(created(t), in.waiting)
 		wait.tentative = in.followsOthers(s) || traits.TaskLifetime(t).IsJob() && in.Now.Sub(created(t)) < stepLimit // as in any deploy with a migration

@@ -28,6 +28,7 @@ import (
 	"satld/internal/model/diskspace"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
+	"satld/orchestrator"
 )
 
 // EvidencePath is where a node answers a list of task IDs with their evidence, by ID.
@@ -119,6 +120,9 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 			in.apart, in.awaitedPeer = in.readApart(tx), in.readAwaitedPeer(tx)
 			in.Undone, in.recent = undoneRevision(tx, svc), in.readRecentDeploy(tx)
 			in.Required, in.IgnoredLabels = requiredBy(tx, svc), x.ignoredLabels(svc)
+			if in.Selected {
+				in.watches = orchestrator.WatchesOf(tx, svc, now)
+			}
 			in.lookAtOthers(tx, coming)
 			for _, job := range in.Jobs {
 				job.lookAtOthers(tx, coming)

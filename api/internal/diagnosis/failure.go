@@ -112,7 +112,7 @@ func (in Input) lastFailure() *satl.Problem {
 	early := slices.ContainsFunc(in.Tasks, func(t *api.Task) bool { return t.ID == last.TaskID && t.Status.State <= api.TaskStateRunning })
 	switch t := in.lastFailed(); {
 	case t != nil && (early || t.ID == last.TaskID || !last.At.After(failedAt(t))):
-		return in.failure(t)
+		return in.lastFailureOf(t)
 	case early || len(in.Records) == 0:
 		return nil
 	case last.Version == objects.ServiceVersion(in.Service):
@@ -124,7 +124,7 @@ func (in Input) lastFailure() *satl.Problem {
 // missedDeadline returns why a task did not serve in time. Its record is from that moment: it may have passed since.
 func (in Input) missedDeadline(t *api.Task) *satl.Problem {
 	why := fault.Line(overdue(t))
-	p := &satl.Problem{Kind: satl.StartFails, Cause: why, Advice: "Correct what this names, in the service or on the node."}
+	p := &satl.Problem{Kind: satl.StartFails, Cause: why, Advice: in.adviceOnDeadline(t)}
 	e := in.Evidence[t.ID]
 	if i := slices.IndexFunc(in.Records, func(r Record) bool { return r.TaskID == t.ID }); i >= 0 && in.Records[i].Gate != nil {
 		e = *in.Records[i].Gate
@@ -137,6 +137,19 @@ func (in Input) missedDeadline(t *api.Task) *satl.Problem {
 		p.Cause = why
 	}
 	return withConsole(in.about(t, p), e)
+}
+
+// adviceOnDeadline returns what to try for a task that did not serve in time, by how far it has come.
+func (in Input) adviceOnDeadline(t *api.Task) string {
+	switch ports := condition.Of(t).Ports; {
+	case t.NodeID == "":
+		return in.placementProblem(t).Advice
+	case t.Status.GetContainer() == nil || t.Status.GetContainer().ContainerID == "":
+		return fmt.Sprintf("Check that node %s can get the image and mount the volumes. The log of satld there says what it has waited for.", in.Host(t.NodeID))
+	case ports != nil && len(ports.Closed) > 0:
+		return fmt.Sprintf("Make it listen on port %d of all addresses, or publish the port on which it listens.", ports.Closed[0].Target)
+	}
+	return fmt.Sprintf("See what its probes get with %s, and what it logs with %s.", command("health", in.name()), command("service", "logs", in.name()))
 }
 
 // failure returns why a task has failed.
@@ -166,7 +179,8 @@ func (in Input) failure(t *api.Task) *satl.Problem {
 	}
 	return in.about(t, &satl.Problem{
 		Kind: satl.StartFails, Cause: "cannot be started: " + status,
-		Advice: "Correct what the error names, in the service or on the node.",
+		Advice: fmt.Sprintf("Check its command, user, mounts and devices with %s, and that node %s has them.",
+			command("service", "inspect", "--pretty", in.name()), in.Host(t.NodeID)),
 	})
 }
 

@@ -18,6 +18,7 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/reason"
 	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -58,6 +59,18 @@ func (in Input) placementProblem(t *api.Task) *satl.Problem {
 		p.Advice = "Use fewer replicas, or replace the network by one with a larger --subnet."
 	}
 	return p
+}
+
+// awaitsOldRoom reports whether the new task of a rollout only waits for room that an old one is going to leave. The
+// rollout stops that one in time, unless the user has chosen start-first.
+func (in Input) awaitsOldRoom(s slot) bool {
+	t, spec := s.task, &in.Service.Spec
+	lacksRoom := t.Status.State <= api.TaskStatePending && taskstate.Of(t).Placement.Refusals.Has(taskstate.NoResources)
+	if !lacksRoom || in.Now.Sub(created(t)) >= orchestrator.PendingLimit {
+		return false
+	}
+	hasOld := s.serving > 0 || in.stopping(t) != nil
+	return hasOld && traits.Describe(traits.FromStore(spec), traits.Seen{}).Order != traits.ChosenStartFirst
 }
 
 // whyUnavailable returns the end of a sentence that says why a node takes no tasks, or "".

@@ -43,6 +43,27 @@ func (in Input) startedEarly(t *api.Task) *satl.Problem {
 	return p
 }
 
+// mayBeExcused reports whether a task with dependencies has just failed, and the leader has yet to say whether that counts.
+func (in Input) mayBeExcused(t *api.Task) bool {
+	undecided := t.Status.State == api.TaskStateFailed && t.DesiredState == api.TaskStateRunning
+	return undecided && len(in.Needs) > 0 && in.Now.Sub(changed(t)) < verdictLimit
+}
+
+// verdictLimit is how long the leader may take for that.
+const verdictLimit = 5 * time.Second
+
+// lastFailureOf returns why a task has failed, and whether that has counted.
+func (in Input) lastFailureOf(t *api.Task) *satl.Problem {
+	if taskstate.Of(t).Restart.ExcusedBy != "" && overdue(t) == "" {
+		p := in.startedEarly(t)
+		p.Tentative = true
+		return p
+	}
+	p := in.failure(t)
+	p.Tentative = in.mayBeExcused(t)
+	return p
+}
+
 // requiredBy returns the full names of the services that a service requires, by the names in its labels. That of
 // one which does not exist is "".
 func requiredBy(tx store.ReadTx, s *api.Service) map[string]string {

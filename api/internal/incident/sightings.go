@@ -132,7 +132,7 @@ func (all *sightings) addService(d satl.Diagnosis, now time.Time) {
 	}
 	f, t, serving := explain(subject, d.Since, d.Summary, d.Problem), topicHealth, ""
 	if !d.Job {
-		serving = fmt.Sprintf(" (%d/%d)", d.Serving, d.Desired)
+		serving = fmt.Sprintf(" (%d/%d)", d.ServingReplicas(), d.Desired)
 	}
 	if !d.Job && d.Stable >= d.Desired && (r.Active() || r.Paused()) {
 		t = topicDeploy // only its new tasks fail

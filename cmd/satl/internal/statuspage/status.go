@@ -340,7 +340,7 @@ func servingOf(d satl.Diagnosis) string {
 	if d.Job {
 		return "job"
 	}
-	return fmt.Sprintf("%d/%d", d.Serving, d.Desired)
+	return fmt.Sprintf("%d/%d", d.ServingReplicas(), d.Desired)
 }
 
 // Age formats a duration in its largest unit of which it has at least two.

@@ -93,3 +93,9 @@ func TestHeadlineOfADrain(t *testing.T) {
 		}
 	}
 }
+
+func TestOverlapIsOneReplica(t *testing.T) {
+	if got := servingOf(satl.Diagnosis{Serving: 2, Desired: 1}); got != "1/1" {
+		t.Errorf("got %s", got)
+	}
+}

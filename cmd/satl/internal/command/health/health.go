@@ -129,7 +129,7 @@ func watchHealth(ctx context.Context, docker command.Cli, fetch func(context.Con
 
 // printHealth prints the table of a service's tasks, its problem and its last failure.
 func printHealth(out io.Writer, s statuspage.Screen, h satl.Health, noTrunc bool, now time.Time) error {
-	fmt.Fprintf(out, "%s: %d of %s serving", output.Printable(h.Name), h.Serving, output.Plural(int(h.Desired), "task"))
+	fmt.Fprintf(out, "%s: %d of %s serving", output.Printable(h.Name), min(h.Serving, h.Desired), output.Plural(int(h.Desired), "task"))
 	if h.FailingOpen {
 		fmt.Fprint(out, ", failing open: no task is healthy, so all running tasks get traffic")
 	}
