@@ -73,6 +73,8 @@ type Config struct {
 	// Each may be nil.
 	Ports    *porthealth.Checker
 	Shutdown func(ctx context.Context, r shutdown.Request) error
+	// ShutdownProgress says how far that has come. It may be nil.
+	ShutdownProgress func() satl.ShutdownProgress
 
 	// PeerHealth asks another node for its LocalHealth of a service. If it is
 	// nil, the health of tasks on other nodes is unknown.

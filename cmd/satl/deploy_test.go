@@ -36,7 +36,7 @@ func crashingShop() map[string]any {
 func TestDeployEndsAtItsTimeout(t *testing.T) {
 	inShop(t)
 	d, _ := daemontest.Answering(t, crashingShop())
-	const want = "Creating network shop_default\nUpdating service shop_web (id: id)\nshop_web: 0/1 tasks running\n\n" +
+	const want = "Creating network shop_default\nUpdating service shop_web (id: id)\n  no changes\nshop_web: 0/1 tasks running\n\n" +
 		"shop_web  timed out  0/1 tasks running: crashes with exit code 3\n  log:  no DATABASE_URL\n"
 	for _, line := range []string{"stack deploy --wait-timeout 1s shop", "compose up -d --wait-timeout 1"} {
 		out, stderr, code := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, strings.Fields(line)...)

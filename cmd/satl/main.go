@@ -22,6 +22,7 @@ import (
 	"satld/cmd/satl/internal/command/health"
 	"satld/cmd/satl/internal/connection"
 	"satld/cmd/satl/internal/exit"
+	"satld/internal/host/display"
 	"satld/internal/util/escape"
 	"satld/internal/util/release"
 )
@@ -38,7 +39,7 @@ func main() {
 	ctx := exit.WithSignals(context.Background())
 	err := run(ctx, os.Args[1:])
 	if text := exit.ErrorText(err); text != "" {
-		fmt.Fprintln(os.Stderr, text)
+		display.Of(os.Stderr).Fail(text)
 	}
 	os.Exit(exit.Code(err))
 }
@@ -53,7 +54,7 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	logrus.SetOutput(docker.Err())
-	logrus.SetFormatter(plainLog{})
+	logrus.SetFormatter(plainLog{display.Of(docker.Err())})
 
 	root, options := newRoot(docker)
 	top := cli.NewTopLevelCommand(root, docker, options, root.Flags())
@@ -76,14 +77,15 @@ func run(ctx context.Context, args []string) error {
 }
 
 // plainLog prints the log messages of libraries like satl's own warnings.
-type plainLog struct{}
+type plainLog struct{ stderr display.Stream }
 
 // Format implements logrus.Formatter.
-func (plainLog) Format(e *logrus.Entry) ([]byte, error) {
+func (l plainLog) Format(e *logrus.Entry) ([]byte, error) {
 	if len(e.Data) > 0 {
 		return new(logrus.TextFormatter).Format(e)
 	}
-	return fmt.Appendf(nil, "%s: %s\n", strings.ToUpper(e.Level.String()), escape.Text(e.Message)), nil
+	label := l.stderr.Paint(display.Warning, strings.ToUpper(e.Level.String())+":")
+	return fmt.Appendf(nil, "%s %s\n", label, escape.Text(e.Message)), nil
 }
 
 // setDockerVersion sets what `satl version` prints about the client.

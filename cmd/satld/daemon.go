@@ -330,7 +330,7 @@ func (d *daemon) openAPI() {
 	s.Server = api.New(api.Config{
 		NetworkOps: s.networks, VolumeOps: &volumeops.Operator{Cluster: c, CopyImage: s.copier.Copy}, VolumeCatalog: volumes,
 		Apps: d.apps, Cluster: c, Containers: d.exec, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Events: d.events,
-		Builder: d.builder, ImageUse: d.imageUse, Registries: d.host.registries, Ports: d.ports, Shutdown: d.shutDown,
+		Builder: d.builder, ImageUse: d.imageUse, Registries: d.host.registries, Ports: d.ports, Shutdown: d.shutDown, ShutdownProgress: d.shutdownProgress,
 		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: d.warnings, FilterProblem: d.host.filterProblem,
 		SecurityOptions: d.host.runtime.SecurityOptions(), Observed: c.Verdict, Choice: d.traffic.Choice, Evidence: d.exec.Evidence, TryProbes: d.exec.TryProbes,
 		CreateOneOff: d.exec.CreateOneOff, GrantAddress: c.GrantAddress, OverrideStop: d.exec.OverrideStop,

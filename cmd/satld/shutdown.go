@@ -7,16 +7,26 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/netip"
 	"net/url"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/docker/docker/api/types"
 
+	"satld/api/satl"
+	"satld/cmd/satld/internal/shutdownview"
+	"satld/internal/host/platform"
 	"satld/internal/host/porthealth"
 	"satld/internal/model/reason"
 	"satld/internal/model/shutdown"
+	"satld/internal/util/loop"
 	"satld/pf"
 	"satld/traffic/redirect"
 )
@@ -37,11 +47,30 @@ func (c Config) checkShutdown() error {
 	return nil
 }
 
-// requestShutdown is `satld shutdown`. Flags on its command line override the daemon's.
-func requestShutdown(cfg Config) error {
+// shutdownCommand is `satld shutdown`.
+func shutdownCommand(args []string, _, stderr io.Writer) error {
+	cfg, err := load(platform.OS, args)
+	if err != nil {
+		return err
+	}
 	if err := ping(cfg.Socket); err != nil { // the request itself has no time limit
 		return err
 	}
+	signal.Ignore(syscall.SIGPIPE) // the init system must wait for the end, even if its log has stopped
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	ended := loop.Go(func() { err = requestShutdown(cfg) })
+	if !shutdownview.Show(ctx, stderr, socketClient(cfg.Socket, pingTimeout), ended) {
+		return errors.New("the wait was interrupted, and the shutdown continues in the daemon")
+	}
+	if err == nil {
+		fmt.Fprintln(stderr, "this node is shut down: the machine can be stopped")
+	}
+	return err
+}
+
+// requestShutdown returns when the daemon has shut its node down. Flags on the command line override the daemon's.
+func requestShutdown(cfg Config) error {
 	query := url.Values{}
 	if cfg.file.overridden(timeoutFlag) {
 		query.Set("timeout", cfg.ShutdownTimeout.String())
@@ -83,6 +112,29 @@ func (d *daemon) shutDown(ctx context.Context, r shutdown.Request) error {
 		d.log.Warn("cannot ask systemd for time to shut down", "err", err)
 	}
 	return d.shutdown.Run(ctx, limits)
+}
+
+// shutdownSteps has the names of the stages in the API.
+var shutdownSteps = map[shutdown.Stage]satl.ShutdownStep{
+	shutdown.NotBegun: satl.ShutdownNone, shutdown.Successors: satl.ShutdownSuccessors, shutdown.Notice: satl.ShutdownNotice,
+	shutdown.Stopping: satl.ShutdownStopping, shutdown.Connections: satl.ShutdownConnections, shutdown.Ended: satl.ShutdownEnded,
+}
+
+// shutdownProgress says what the shutdown waits for.
+func (d *daemon) shutdownProgress() satl.ShutdownProgress {
+	step := d.shutdown.Step()
+	p := satl.ShutdownProgress{Step: shutdownSteps[step.Stage]}
+	if step.Stage == shutdown.NotBegun {
+		return p
+	}
+	p.Elapsed, p.Limit = time.Since(step.Since), max(step.Until.Sub(step.Since), 0)
+	for _, c := range d.exec.List() {
+		if c.State.Live() {
+			p.Containers = append(p.Containers, strings.TrimSuffix(c.Name, "."+c.TaskID))
+		}
+	}
+	slices.Sort(p.Containers)
+	return p
 }
 
 // pools returns those that the packet filter was last given.

@@ -54,7 +54,7 @@ stops all containers, clients first. It then starts nothing until it is restarte
 systemd unit and the rc.d script run this when the machine shuts down. The exit status
 is 1 if a container still runs after --shutdown-timeout.
 `,
-		run: withConfig(requestShutdown),
+		run: shutdownCommand,
 	},
 	"cleanup": {
 		usage: "cleanup [flags]",

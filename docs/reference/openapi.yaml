@@ -770,6 +770,19 @@ paths:
         default:
           $ref: '#/components/responses/Error'
   /shutdown:
+    get:
+      operationId: inspectShutdown
+      tags: [shutdown]
+      summary: Show the progress of this node's shutdown
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ShutdownProgress'
+        default:
+          $ref: '#/components/responses/Error'
     post:
       operationId: shutDown
       tags: [shutdown]
@@ -1995,6 +2008,9 @@ components:
           type: string
         State:
           $ref: '#/components/schemas/State'
+        Step:
+          $ref: '#/components/schemas/Step'
+          description: Step is what its start, its rollout or its job waits for. It is set only for selected services.
         Summary:
           type: string
           description: 'one line: the cause of Problem, or else the progress'
@@ -2795,7 +2811,7 @@ components:
           type: string
         Tentative:
           type: boolean
-          description: Tentative means that it may be no more than a slow start. The service can still be down, after a minute without a serving task.
+          description: Tentative means that it may be no more than a slow start. The service can still be down, after a minute without a serving task. A LastFailure is tentative if it has not counted, because another service was not up.
     ProblemKind:
       type: string
       description: |-
@@ -3148,6 +3164,34 @@ components:
       properties:
         Warnings:
           anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+    ShutdownProgress:
+      type: object
+      description: ShutdownProgress is the response of GET /satl/v1/shutdown.
+      required: [Step, Elapsed]
+      properties:
+        Containers:
+          type: array
+          description: the names of those that still run, in order
+          items: {type: string}
+        Elapsed:
+          $ref: '#/components/schemas/Duration'
+          description: in this step
+        Limit:
+          $ref: '#/components/schemas/Duration'
+          description: of this step
+        Step:
+          $ref: '#/components/schemas/ShutdownStep'
+    ShutdownStep:
+      type: string
+      description: |-
+        ShutdownStep is how far the shutdown of a node has come.
+
+        - `none`: none has begun
+        - `successors`: the leadership and the tasks go to other nodes
+        - `notice`: load balancers get time to notice it
+        - `stopping`: the containers stop
+        - `connections`: forwarded connections end, and the leader stores the ends of tasks
+      enum: [none, successors, notice, stopping, connections, ended]
     SlotBudget:
       type: object
       description: SlotBudget is the restart budget of a slot, or for a global service of a node.
@@ -3370,6 +3414,51 @@ components:
           type: array
           description: of what will become such a problem, such as a disk that is almost full
           items: {type: string}
+    Step:
+      type: object
+      description: Step is what the start, the rollout or the job of a service waits for at the moment.
+      required: [Kind, Task, Tasks, Since]
+      properties:
+        Kind:
+          $ref: '#/components/schemas/StepKind'
+        Services:
+          type: array
+          description: those that it waits for, for the kind "dependency"
+          items: {type: string}
+        Since:
+          type: string
+          format: date-time
+          description: when Task has reached it
+        Task:
+          type: string
+          description: '"shop_web.1": of the tasks at this step, the one that has waited longest'
+        Tasks:
+          type: integer
+          format: int64
+          description: how many are at this step
+        Until:
+          type: string
+          format: date-time
+          description: when time alone ends it
+    StepKind:
+      type: string
+      description: |-
+        StepKind classifies a Step.
+
+        - `restart`: the task waits for the end of its restart delay
+        - `dependency`: it waits for other services
+        - `image`: its node gets its image
+        - `probe`: it runs, and has yet to pass its probes
+        - `port`: it runs, and does not listen on a published port yet
+        - `watch`: it serves, and must do so for the monitor time
+        - `confirm`: it serves, and must pass its probe once more
+        - `run`: it runs, and is meant to end
+        - `start`: its node prepares or starts it
+        - `stop`: it is replaced or surplus, and has not ended
+        - `room`: no node has the memory or CPUs that it reserves
+        - `node`: it has no node for another reason
+        - `turn`: it is prepared, and the rollout holds it back
+      enum: [restart, dependency, image, probe, port, watch, confirm, run, start, stop, room, node, turn]
     StopOverride:
       type: object
       description: StopOverride is the body of POST /tasks/{task}/stop-override. It changes how a task is stopped, but does not stop it.

@@ -225,6 +225,10 @@ var routes = []route{
 		status: 204,
 	},
 	{
+		request: "GET /shutdown", id: "inspectShutdown", summary: "Show the progress of this node's shutdown",
+		status: 200, out: jsonOf[satl.ShutdownProgress](),
+	},
+	{
 		request: "GET /swarm/backup", id: "backUp", summary: "Back up the cluster",
 		details: "An unencrypted backup is a tar archive, and has the header Satl-Warning.",
 		status:  200, out: backup,

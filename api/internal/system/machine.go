@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"satld/api/internal/httpx"
+	"satld/api/satl"
 	"satld/internal/host/porthealth"
 	"satld/internal/model/shutdown"
 	"satld/internal/util/fault"
@@ -17,6 +18,7 @@ import (
 type Machine struct {
 	Ports    *porthealth.Checker                                     // may be nil
 	Shutdown func(ctx context.Context, asked shutdown.Request) error // may be nil
+	Progress func() satl.ShutdownProgress                            // may be nil
 }
 
 // Routes registers the routes.
@@ -24,6 +26,7 @@ func (h *Machine) Routes(r httpx.Router) {
 	r = r.WhileLoading()
 	r.Check("/satl/v1/ports/{port:.+}/health", h.portHealth)
 	r.Post("/satl/v1/shutdown", h.shutDown)
+	r.Get("/satl/v1/shutdown", h.shutdownProgress)
 }
 
 func (h *Machine) portHealth(w http.ResponseWriter, r *http.Request) error {
@@ -50,6 +53,13 @@ func (h *Machine) shutDown(w http.ResponseWriter, r *http.Request) (err error) {
 		return err
 	}
 	return httpx.NoContent(w, h.Shutdown(r.Context(), asked))
+}
+
+func (h *Machine) shutdownProgress(w http.ResponseWriter, _ *http.Request) error {
+	if h.Progress == nil {
+		return fault.NotSupported("a shutdown is not available on this daemon")
+	}
+	return httpx.WriteJSON(w, http.StatusOK, h.Progress())
 }
 
 // queryDuration returns nil if the query lacks the parameter.

@@ -147,7 +147,7 @@ func comesUp(t swarm.Task) bool {
 // ProblemSince returns what keeps a service from converging, or has since a time, or nil.
 func ProblemSince(d satl.Diagnosis, since time.Time) *satl.Problem {
 	mayBeCause := HasOwnProblem(d) && !Firewalled(d) && !HasUnrelatedProblem(d)
-	if !mayBeCause && d.LastFailure != nil && d.LastFailure.At.After(since) {
+	if !mayBeCause && d.LastFailure != nil && d.LastFailure.At.After(since) && !d.LastFailure.Tentative {
 		return d.LastFailure
 	}
 	return d.Problem

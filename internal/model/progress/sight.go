@@ -125,7 +125,13 @@ func (s Sight) judge() Outcome {
 	progress := Outcome{Result: satl.ResultPending, Text: count(n, desired) + " running"}
 	if u.State != "" && u.State != swarm.UpdateStateCompleted && u.State != swarm.UpdateStateRollbackCompleted {
 		progress.Text = u.Message + "; new: " + progress.Text
+		if s.Diagnosis != nil {
+			progress.Text = u.Message + "; " + s.servingText(n, desired)
+		}
 		return progress
+	}
+	if d := s.Diagnosis; d != nil && s.Before != nil && min(d.Serving, desired) > n { // its rollout is about to begin
+		progress.Text = s.servingText(n, desired)
 	}
 	if slot, why := Exhausted(tasks, &desired, restart == swarm.RestartPolicyConditionNone); slot > 0 && !s.awaitsRetry() {
 		return Outcome{Result: satl.ResultFailed, Text: why, Raw: true}
@@ -153,6 +159,11 @@ func (s Sight) judge() Outcome {
 		return Outcome{Result: satl.ResultServing, Text: count(n, desired), Steady: true}
 	}
 	return progress
+}
+
+// servingText counts the tasks of all versions that serve, and names how many of the new one run.
+func (s Sight) servingText(updated, desired uint64) string {
+	return fmt.Sprintf("%s serving, %d new", count(min(s.Diagnosis.Serving, desired), desired), updated)
 }
 
 // stopsSurplus reports whether tasks still run that a scale-down removes. A script may copy their volume next.
@@ -248,15 +259,21 @@ func (s Sight) serves() bool {
 		slices.Contains([]satl.ProblemKind{satl.NodeLost, satl.Withdrawn, satl.PortClosed, satl.PortTaken, satl.FirewallDrops, satl.AppUnhealthy, satl.ImageHealth, satl.Overloaded}, d.Problem.Kind)
 }
 
-// proven reports whether tasks have run for the monitor time, or a rollout has accepted them. Without a probe,
-// a program that crashes also runs for a moment.
-func (s Sight) proven(running []swarm.Task) bool {
+// monitor returns how long running tasks must serve if no rollout accepts them.
+func (s Sight) monitor(running []swarm.Task) time.Duration {
 	monitor := cmp.Or(cmp.Or(s.Service.Spec.UpdateConfig, &swarm.UpdateConfig{}).Monitor, defaultMonitor)
 	provesRelease := func(t swarm.Task) bool { return s.Now.Sub(t.Status.Timestamp) >= monitor }
 	// A worker that exits by design may never run for the preset's time, and added replicas need not prove their release again.
 	if facts.Filled(s.Service.Spec.Labels).Has(facts.UpdateMonitor) && (s.hasExited() || slices.ContainsFunc(running, provesRelease)) {
-		monitor = defaultMonitor
+		return defaultMonitor
 	}
+	return monitor
+}
+
+// proven reports whether tasks have run for the monitor time, or a rollout has accepted them. Without a probe,
+// a program that crashes also runs for a moment.
+func (s Sight) proven(running []swarm.Task) bool {
+	monitor := s.monitor(running)
 	if s.SteadyFor >= monitor {
 		return true
 	}

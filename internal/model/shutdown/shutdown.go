@@ -6,6 +6,7 @@
 package shutdown
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,6 +58,25 @@ type Cluster interface {
 	HandOver(ctx context.Context) error
 }
 
+// Stage is how far a shutdown has come.
+type Stage int
+
+// The stages, in their order.
+const (
+	NotBegun    Stage = iota
+	Successors        // the leadership and the tasks go to other nodes
+	Notice            // load balancers get time to notice it
+	Stopping          // the containers stop
+	Connections       // forwarded connections end, and the leader stores the ends of tasks
+	Ended
+)
+
+// Step is a stage, with when it began and when it ends at the latest.
+type Step struct {
+	Stage        Stage
+	Since, Until time.Time
+}
+
 // Node is a node that can be shut down.
 type Node struct {
 	Containers Containers
@@ -65,6 +85,7 @@ type Node struct {
 	Connections func(ctx context.Context) (int, error)
 	Log         *slog.Logger
 
+	step  atomic.Pointer[Step]
 	begun atomic.Bool
 	once  sync.Once
 	done  <-chan struct{}
@@ -85,11 +106,20 @@ func (n *Node) Run(ctx context.Context, l Limits) error {
 // Begun reports whether Run has been called.
 func (n *Node) Begun() bool { return n.begun.Load() }
 
+// Step returns what the shutdown waits for.
+func (n *Node) Step() Step { return *cmp.Or(n.step.Load(), &Step{}) }
+
+func (n *Node) enter(stage Stage, until time.Time) {
+	n.step.Store(&Step{Stage: stage, Since: time.Now(), Until: until})
+}
+
 func (n *Node) run(ctx context.Context, l Limits) error {
 	begun, notice := time.Now(), min(l.Notice, l.Timeout/2)
 	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
 	n.Log.Info("shutting down this node", "timeout", l.Timeout.String(), "notice", notice.String())
+	n.enter(Successors, begun.Add(l.Timeout/3))
+	defer n.enter(Ended, time.Time{})
 	n.Containers.BeginShutdown()
 	n.handOver(ctx)
 	n.Cluster.AnnounceShutdown()
@@ -97,10 +127,13 @@ func (n *Node) run(ctx context.Context, l Limits) error {
 	successors, cancelSuccessors := context.WithDeadline(ctx, begun.Add(l.Timeout/3))
 	defer cancelSuccessors()
 	n.Containers.AwaitSuccessors(successors)
+	n.enter(Notice, begun.Add(notice))
 	loop.Sleep(ctx, notice-time.Since(begun))
 
+	n.enter(Stopping, begun.Add(l.Timeout))
 	err := n.Containers.StopAll(ctx, begun.Add(l.Timeout))
 
+	n.enter(Connections, loop.Earliest(begun.Add(l.Timeout), time.Now().Add(connectionLimit)))
 	closed := loop.Go(func() { n.awaitConnections(ctx) })
 	report, cancelReport := context.WithTimeout(ctx, reportLimit)
 	defer cancelReport()

@@ -43,6 +43,7 @@ func TestOpenAPI(t *testing.T) {
 	manager.callCluster()
 	worker.call(400, "POST /shutdown?timeout=1s", "")
 	worker.call(204, "POST /shutdown?timeout=75s&notice=0s", "")
+	worker.call(200, "GET /shutdown", "")
 	manager.call(200, "GET /status", "")
 
 	for _, name := range file.Operations() {

@@ -4,6 +4,7 @@ package converge
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"satld/api/satl"
 	"satld/cmd/satl/internal/output"
 	"satld/cmd/satl/internal/statuspage"
+	"satld/internal/host/display"
 	"satld/internal/model/progress"
 )
 
@@ -22,18 +24,28 @@ import (
 // do not pass yet, and the wait for another service.
 const patience = progress.Patience
 
-// Failures follows the diagnoses of the services that a command waits for.
+// Failures follows the diagnoses of the services that a command waits for, and reports each cause once.
 type Failures struct {
 	docker   command.Cli
 	began    time.Time
-	printed  map[[2]string]bool       // by service ID and cause
+	printed  map[cause]string         // the verb with which it was reported
 	causes   map[string]string        // by service ID: the latest cause, as a line of an error
 	Problems map[string]*satl.Problem // by service ID: the problem with that cause
+
+	holds bool     // a board shows the causes for now, so their reports wait for its end
+	held  []report // in their order
+}
+
+type cause struct{ serviceID, text string }
+
+type report struct {
+	cause
+	text string
 }
 
 // NewFailures returns the Failures of a command that begins now.
 func NewFailures(docker command.Cli) *Failures {
-	return &Failures{docker: docker, began: time.Now(), printed: map[[2]string]bool{}, causes: map[string]string{}, Problems: map[string]*satl.Problem{}}
+	return &Failures{docker: docker, began: time.Now(), printed: map[cause]string{}, causes: map[string]string{}, Problems: map[string]*satl.Problem{}}
 }
 
 // News returns the causes in a fresh status that it has not returned before, with their evidence and advice.
@@ -48,26 +60,63 @@ func (f *Failures) News(ctx context.Context, status satl.Status) string {
 			delete(f.Problems, d.ID)
 			continue
 		}
-		key := [2]string{d.ID, p.Cause}
-		if verb == stillStarts { // it is printed again when it has become a failure
-			key[1] += verb
-		}
-		if !f.printed[key] && !f.concerns(ctx, d.ID, p, began) {
+		key := cause{d.ID, p.Cause}
+		earlier := f.printed[key]
+		if earlier == "" && !f.concerns(ctx, d.ID, p, began) {
 			continue
 		}
 		f.Problems[d.ID] = p
 		f.causes[d.ID] = output.Printable(d.Name + ": " + strings.TrimSuffix(p.Cause+": "+p.LastWords, ": "))
 		jobShown := slices.ContainsFunc(status.Services, func(o satl.Diagnosis) bool { return p.Job != "" && o.Name == p.Job }) // with the same log
-		if f.printed[key] || verb == stillStarts && waited < patience || jobShown {
+		becameFailure := earlier == stillStarts && verb != stillStarts
+		if earlier != "" && !becameFailure || jobShown {
 			continue
 		}
-		f.printed[key] = true
-		report := statuspage.Page{Screen: statuspage.ScreenOf(f.docker.Err())}
-		report.Add("", "service "+d.Name+" "+verb+":")
-		report.AddProblem(p)
-		text.WriteString(report.String())
+		if verb == stillStarts && (waited < patience || f.holds) {
+			continue
+		}
+		f.printed[key] = verb
+		if r := f.describe(d.Name, verb, p, becameFailure); f.holds {
+			f.held = append(f.held, report{key, r})
+		} else {
+			text.WriteString(r)
+		}
 	}
 	return text.String()
+}
+
+// describe returns the report of a problem. known says that an earlier report has its cause.
+func (f *Failures) describe(service, verb string, p *satl.Problem, known bool) string {
+	tone, headline := display.Bad, "service "+output.Printable(service)+" "+verb
+	if verb == stillStarts {
+		tone = display.Warning
+	}
+	stderr := display.Of(f.docker.Err())
+	if known {
+		return stderr.Paint(tone, headline+", for the cause above") + "\n"
+	}
+	page := statuspage.Page{Screen: statuspage.ScreenOf(f.docker.Err()), Lines: []string{stderr.Paint(tone, headline+":")}}
+	page.AddProblem(p)
+	return page.String()
+}
+
+// Withdraw takes the report of a problem from the held ones, because the caller prints it. p may be nil.
+func (f *Failures) Withdraw(serviceID string, p *satl.Problem) {
+	f.held = slices.DeleteFunc(f.held, func(r report) bool { return p != nil && r.cause == cause{serviceID, p.Cause} })
+}
+
+// PrintHeld prints the reports that have waited for the end of the board.
+func (f *Failures) PrintHeld() {
+	for _, r := range f.held {
+		fmt.Fprint(f.docker.Err(), r.text)
+	}
+	f.held, f.holds = nil, false
+}
+
+// OnScreen reports whether the report of a problem is on the terminal that shows the results. p may be nil.
+func (f *Failures) OnScreen(serviceID string, p *satl.Problem) bool {
+	onTerminal := f.docker.Out().IsTerminal() && f.docker.Err().IsTerminal()
+	return onTerminal && !f.holds && p != nil && f.printed[cause{serviceID, p.Cause}] != ""
 }
 
 const stillStarts = "is still starting"

@@ -36,6 +36,7 @@ func TestFailuresOfThisCommand(t *testing.T) {
 		"task deleted long ago":    {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Exits, "gone", before)}, 0, ""},
 		"rolled back":              {satl.Diagnosis{State: satl.Healthy, LastFailure: problem(satl.Exits, "new", since)}, 0, "had a failure"},
 		"earlier failure":          {satl.Diagnosis{State: satl.Healthy, LastFailure: problem(satl.Exits, "current", before)}, 0, ""},
+		"excused failure":          {satl.Diagnosis{State: satl.Updating, LastFailure: &satl.Problem{TaskID: "new", At: since, Tentative: true}}, patience, ""},
 		"start":                    {satl.Diagnosis{State: satl.Updating, Problem: problem(satl.ProbeFails, "new", since)}, 0, ""},
 		"slow start":               {satl.Diagnosis{State: satl.Updating, Problem: problem(satl.ProbeFails, "new", since)}, patience, stillStarts},
 		"wait for another service": {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Waiting, "new", since)}, 0, ""},
@@ -73,6 +74,20 @@ func TestFailureOfAJobIsPrintedOnce(t *testing.T) {
 		if got := f.News(t.Context(), satl.Status{Services: services}); strings.Count(got, log[0]) != 1 {
 			t.Errorf("for %d services: %s", len(services), got)
 		}
+	}
+}
+
+func TestCauseOfASlowStartIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	f := NewFailures(fakeCli{})
+	f.began = f.began.Add(-patience)
+	var got string
+	for _, state := range []satl.State{satl.Updating, satl.Down, satl.Degraded} {
+		web := satl.Diagnosis{ID: "w", Name: "web", State: state, Problem: &satl.Problem{Kind: satl.ProbeFails, Cause: "HTTP 404"}}
+		got += f.News(t.Context(), satl.Status{Services: []satl.Diagnosis{web}})
+	}
+	if want := "service web is still starting:\n  cause: HTTP 404\nservice web is down, for the cause above\n"; got != want {
+		t.Errorf("got:\n%s", got)
 	}
 }
 

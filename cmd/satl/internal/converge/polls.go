@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"satld/cmd/satl/internal/exit"
-	"satld/cmd/satl/internal/output"
 	"satld/internal/util/loop"
 )
 
@@ -44,7 +43,7 @@ func (p *Polls) Note(err error) (warning string) {
 	if p.failures++; p.failures > 1 {
 		return ""
 	}
-	return "WARNING: cannot read the state of the services, and will retry: " + output.Printable(exit.ErrorText(err)) + "\n"
+	return "WARNING: cannot read the state of the services, and will retry: " + exit.ErrorText(err)
 }
 
 // Lost reports whether polls have failed for so long that the wait should end.

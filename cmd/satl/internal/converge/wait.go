@@ -15,6 +15,7 @@ import (
 
 	"satld/cmd/satl/internal/cmdtree"
 	"satld/cmd/satl/internal/output"
+	"satld/internal/host/display"
 )
 
 // waitCommands wait until a service has converged.
@@ -42,6 +43,11 @@ func wait(cmd *cobra.Command, args []string, docker *command.DockerCli, timeout 
 		defer stop()
 	}
 	cmd.SetContext(ctx)
+	if stderr := display.Of(docker.Err()); stderr.Terminal {
+		if err := docker.Apply(command.WithAPIClient(warningClient{docker.Client(), stderr})); err != nil {
+			return err
+		}
+	}
 	if cmdtree.IsSet(cmd, "detach") {
 		return inner(cmd, args)
 	}

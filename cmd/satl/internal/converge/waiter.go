@@ -32,17 +32,21 @@ type waiter struct {
 
 // await polls until each service has a result, or ctx is done. It returns an error if the daemon is lost.
 func (w waiter) await(ctx context.Context) error {
-	board, polls := NewBoard(w.docker, w.quiet), NewPolls()
-	defer board.Close()
+	board, polls := NewBoard(w.docker, w.failures, w.quiet, "the operation"), NewPolls()
+	defer w.failures.PrintHeld()
+	defer board.Keep()
 	for {
 		news, err := w.poll(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
 		for _, s := range w.services {
-			board.Show(s.Name, s.Outcome)
+			if err == nil || !s.Pending() { // else its timer would begin again
+				board.Show(&s.Service)
+			}
 		}
-		board.Report(news + polls.Note(err))
+		board.Report(news)
+		board.Warn(polls.Note(err))
 		if !slices.ContainsFunc(w.services, (*changed).Pending) {
 			return nil
 		}
@@ -115,7 +119,7 @@ func (w waiter) conclude() error {
 			continue
 		}
 		err := w.failure(s)
-		if cause := w.failures.causes[s.id]; cause != "" {
+		if cause := w.failures.causes[s.id]; cause != "" && !w.failures.OnScreen(s.id, w.failures.Problems[s.id]) {
 			err = fmt.Errorf("%w\n%s", err, cause)
 		}
 		errs = append(errs, err)

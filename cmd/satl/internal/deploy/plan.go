@@ -25,6 +25,7 @@ import (
 	"github.com/docker/docker/client"
 
 	"satld/api/satl"
+	"satld/internal/host/display"
 	"satld/internal/util/escape"
 )
 
@@ -44,7 +45,7 @@ func (d Daemon) say(format string, args ...any) {
 }
 
 func (d Daemon) warn(format string, args ...any) {
-	fmt.Fprintln(d.Err, "WARNING:", escape.Line(fmt.Sprintf(format, args...)))
+	display.Of(d.Err).Warn(display.WarningLabel + fmt.Sprintf(format, args...))
 }
 
 // Stack is what to deploy.

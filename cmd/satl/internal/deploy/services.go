@@ -11,6 +11,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/internal/host/display"
 	"satld/internal/model/depends"
 	"satld/internal/model/traits"
 	"satld/internal/util/escape"
@@ -155,12 +156,26 @@ func (p *Plan) announce(ctx context.Context, s *Service) (err error) {
 		d.say("Creating service %s", s.Name)
 		return nil
 	}
-	d.say("Updating service %s (id: %s)", s.Name, s.ID)
-	if preview, previewErr := p.foresee(ctx, s); previewErr == nil { // an older daemon has none, and the update reports any other error
-		d.sayChanges(preview)
-		s.forced, err = d.needsForce(ctx, s, preview)
+	preview, previewErr := p.foresee(ctx, s)
+	if previewErr == nil { // an older daemon has none, and the update reports any other error
+		if s.forced, err = d.needsForce(ctx, s, preview); err != nil {
+			return err
+		}
 	}
-	return err
+	unchanged := previewErr == nil && len(preview.Changes) == 0 && !preview.Restarts && !s.forced
+	switch forPerson := display.Of(d.Out).Terminal; {
+	case forPerson && unchanged:
+		d.say("Service %s is unchanged", s.Name)
+	case forPerson:
+		d.say("Updating service %s", s.Name)
+	default:
+		d.say("Updating service %s (id: %s)", s.Name, s.ID) // as with docker, scripts find the ID of each service here
+		if unchanged {
+			d.say("  no changes")
+		}
+	}
+	d.sayChanges(preview)
+	return nil
 }
 
 // needsForce reports whether a service that is never restarted has failed, and the update would leave it so. A

@@ -14,7 +14,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/util/escape"
+	"satld/internal/host/display"
 )
 
 func stackPath(stack, rest string) string { return "/stacks/" + url.PathEscape(stack) + rest }
@@ -100,7 +100,7 @@ func (p *Plan) Conclude(ctx context.Context, failed []string) (_ satl.StackDeplo
 
 func (d Daemon) printWarnings(warnings []string) {
 	for _, warning := range warnings {
-		fmt.Fprintln(d.Err, escape.Line(warning))
+		display.Of(d.Err).Warn(warning)
 	}
 }
 

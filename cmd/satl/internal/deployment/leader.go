@@ -38,6 +38,7 @@ func (w *deployWatch) carryOut(ctx context.Context, plan *deploy.Plan, tidy func
 		return context.Cause(ctx)
 	}
 	if err != nil {
+		w.failures.PrintHeld()
 		return err
 	}
 	if w.outage == nil {

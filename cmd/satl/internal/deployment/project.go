@@ -15,6 +15,7 @@ import (
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/lifecycle"
+	"satld/cmd/satl/internal/output"
 	"satld/cmd/satl/internal/projectimage"
 	"satld/internal/model/preset"
 	"satld/internal/model/taskopts"
@@ -125,7 +126,7 @@ func warnOfOtherName(ctx context.Context, docker command.Cli, name, other string
 	}
 	services, err := StackServices(ctx, docker, other)
 	if len(services) > 0 {
-		fmt.Fprintf(docker.Err(), "WARNING: an env file names the project %s, which gets volumes of its own: to update the stack %s instead, use -p %[2]s\n", name, other)
+		output.PrintLine(docker.Err(), "WARNING: an env file names the project %s, which gets volumes of its own: to update the stack %s instead, use -p %[2]s", name, other)
 	}
 	return err
 }

@@ -128,8 +128,10 @@ func (b StackRollback) await(ctx context.Context, begun satl.StackRolledBack) er
 			restored = append(restored, id)
 		}
 	}
-	board, polls, causes := converge.NewBoard(b.Docker, false), converge.NewPolls(), converge.NewFailures(b.Docker)
-	defer board.Close()
+	polls, causes := converge.NewPolls(), converge.NewFailures(b.Docker)
+	board := converge.NewBoard(b.Docker, causes, false, "the rollback")
+	defer causes.PrintHeld()
+	defer board.Keep()
 	for start := time.Now(); ; {
 		current, err := b.current(ctx, begun)
 		if ctx.Err() != nil {
@@ -151,7 +153,7 @@ func (b StackRollback) await(ctx context.Context, begun satl.StackRolledBack) er
 		case current.Outcome == satl.OutcomeCompleted:
 			return nil
 		}
-		if board.Report(polls.Note(err)); polls.Lost() {
+		if board.Warn(polls.Note(err)); polls.Lost() {
 			return fmt.Errorf("the outcome of the rollback is unknown: %w", err)
 		}
 		if b.Timeout > 0 && time.Since(start) > time.Duration(b.Timeout) {
@@ -167,13 +169,12 @@ func (b StackRollback) show(ctx context.Context, board *converge.Board, causes *
 	if err != nil { // an older daemon has no diagnoses, and the wait itself reports one that is gone
 		return
 	}
+	news := causes.News(ctx, status)
+	slices.SortFunc(status.Services, func(a, b satl.Diagnosis) int { return slices.Index(ids, a.ID) - slices.Index(ids, b.ID) })
 	for _, d := range status.Services {
-		if r := d.Rollout; r != nil && !d.Job && (r.State == swarm.UpdateStateRollbackStarted || r.State == swarm.UpdateStateRollbackCompleted) {
-			text := fmt.Sprintf("%d/%d tasks restored", min(r.Updated, d.Desired), d.Desired)
-			board.Show(d.Name, progress.Outcome{Result: satl.ResultPending, Text: text})
-		}
+		board.ShowRestored(&d, status.At)
 	}
-	board.Report(causes.News(ctx, status))
+	board.Report(news)
 }
 
 // current returns the current release, or none while the leader has more to write.

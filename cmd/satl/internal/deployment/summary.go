@@ -10,9 +10,14 @@ import (
 	"strings"
 
 	"satld/api/satl"
+	"satld/cmd/satl/internal/converge"
 	"satld/cmd/satl/internal/statuspage"
+	"satld/internal/host/display"
 	"satld/internal/model/progress"
 )
+
+// resultWidth is that of the longest result.
+const resultWidth = len(satl.ResultCompleted)
 
 // summarize prints a line for each service, with the causes of failures, and returns an error unless all have succeeded.
 func (w *deployWatch) summarize(ctx context.Context) error {
@@ -20,18 +25,27 @@ func (w *deployWatch) summarize(ctx context.Context) error {
 	for _, s := range w.services {
 		width = max(width, len(s.Name))
 	}
+	add := func(name, result string, tone display.Tone, text string) {
+		summary.Add(fmt.Sprintf("%-*s  %s%*s  ", width, name, display.Of(w.Docker.Out()).Paint(tone, result), max(resultWidth-len(result), 0), ""), text)
+	}
 	var bad []string
 	late, firewalled := false, w.firewalled(ctx)
 	for _, s := range w.services {
 		if p := firewalled[s.Name]; p != nil {
-			summary.Add(fmt.Sprintf("%-*s  %-9s  ", width, s.Name, "blocked"), p.Cause)
+			add(s.Name, "blocked", display.Bad, p.Cause)
 			continue
 		}
-		summary.Add(fmt.Sprintf("%-*s  %-9s  ", width, s.Name, s.Result), w.details(ctx, s))
 		if s.Result != satl.ResultFailed && s.Result != satl.ResultTimedOut {
+			add(s.Name, string(s.Result), converge.ToneOf(s.Result), w.details(ctx, s))
 			continue
 		}
 		bad, late = append(bad, s.Name), late || s.Result == satl.ResultTimedOut
+		if w.failures.OnScreen(s.planned.ID, s.Problem) {
+			add(s.Name, string(s.Result), display.Bad, "for the cause above")
+			continue
+		}
+		w.failures.Withdraw(s.planned.ID, s.Problem)
+		add(s.Name, string(s.Result), display.Bad, w.details(ctx, s))
 		if p := s.Problem; p != nil && p.Job == "" { // a job has a line of its own
 			for _, e := range p.Evidence {
 				summary.Add("  seen: ", e)
@@ -44,6 +58,7 @@ func (w *deployWatch) summarize(ctx context.Context) error {
 			}
 		}
 	}
+	w.failures.PrintHeld()
 	if len(summary.Lines) > 0 {
 		fmt.Fprint(w.Docker.Out(), "\n", summary.String())
 	}

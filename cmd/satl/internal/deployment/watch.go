@@ -78,8 +78,15 @@ func (w *deployWatch) named(name string) *watched {
 
 // await polls until no service is awaited any more, the deploy has ended, or the time is up.
 func (w *deployWatch) await(ctx context.Context, awaited func(*watched) bool) {
-	board, polls := converge.NewBoard(w.Docker, w.Quiet), converge.NewPolls()
-	defer board.Close()
+	board, polls := converge.NewBoard(w.Docker, w.failures, w.Quiet, "the deploy"), converge.NewPolls()
+	defer func() {
+		if w.Wait && ctx.Err() == nil {
+			board.Clear() // the summary takes its place
+			return
+		}
+		board.Keep()
+		w.failures.PrintHeld()
+	}()
 	// A service that serves is left alone while others are pending, and checked again at the end. That last
 	// poll also gets the cause of a failure that came between the status and the tasks of the one before.
 	for all := false; ; {
@@ -89,9 +96,12 @@ func (w *deployWatch) await(ctx context.Context, awaited func(*watched) bool) {
 		}
 		w.outage = err
 		for _, s := range w.services {
-			board.Show(s.Name, s.Outcome)
+			if err == nil || !s.Pending() { // else its timer would begin again
+				board.Show(&s.Service)
+			}
 		}
-		board.Report(news + polls.Note(err))
+		board.Report(news)
+		board.Warn(polls.Note(err))
 		open := slices.ContainsFunc(w.services, func(s *watched) bool { return !s.concluded && awaited(s) })
 		over := w.lost() || w.abandoned || w.status.State == satl.DeploySuperseded
 		waiting := w.undecided() || open && !over

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"satld/api/satl"
+	"satld/internal/host/display"
 	"satld/internal/util/escape"
 	"satld/internal/util/loop"
 )
@@ -100,7 +101,7 @@ func (p Project) WithStopOverride(ctx context.Context, o satl.StopOverride, do f
 	}
 	setOrWarn := func(life time.Duration) {
 		if err := set(life); err != nil {
-			fmt.Fprintln(p.Daemon.Err, "WARNING: cannot update how the tasks stop:", escape.Line(err.Error()))
+			display.Of(p.Daemon.Err).Warn("WARNING: cannot update how the tasks stop: " + err.Error())
 		}
 	}
 	defer setOrWarn(0)

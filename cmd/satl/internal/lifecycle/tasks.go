@@ -5,7 +5,6 @@ package lifecycle
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/cmd/satl/internal/deploy"
+	"satld/internal/host/display"
 	"satld/internal/model/reason"
 	"satld/internal/util/loop"
 )
@@ -167,7 +167,7 @@ func (p Project) AwaitEnded(ctx context.Context, which func(swarm.Task) bool) er
 			return err
 		}
 		if !slices.ContainsFunc(tasks, func(t swarm.Task) bool { return !down[t.NodeID] }) {
-			fmt.Fprintln(p.Daemon.Err, "WARNING: tasks on a node that is down may run until it returns")
+			display.Of(p.Daemon.Err).Warn("WARNING: tasks on a node that is down may run until it returns")
 			return nil
 		}
 		if !loop.Sleep(ctx, poll) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package output prints lines, tables, templates and progress bars.
+// Package output prints lines, tables and templates.
 package output
 
 import (
@@ -16,6 +16,7 @@ import (
 	"github.com/docker/cli/templates"
 	"github.com/spf13/cobra"
 
+	"satld/internal/host/display"
 	"satld/internal/util/escape"
 )
 
@@ -76,11 +77,15 @@ func PrintFormatted(out io.Writer, format string, v any) error {
 // Printable returns text from a user or a task as one line that cannot control the terminal.
 func Printable(text string) string { return strings.TrimSpace(escape.Line(text)) }
 
-// PrintLine prints one line. Unlike the format, its arguments can contain no control characters.
+// PrintLine prints one line. Unlike the format, its arguments can contain no control characters. A warning stands out on a terminal.
 func PrintLine(out io.Writer, format string, texts ...string) {
 	args := make([]any, len(texts))
 	for i, text := range texts {
 		args[i] = Printable(text)
+	}
+	if strings.HasPrefix(format, display.WarningLabel) {
+		display.Of(out).Warn(fmt.Sprintf(format, args...))
+		return
 	}
 	fmt.Fprintf(out, format+"\n", args...)
 }

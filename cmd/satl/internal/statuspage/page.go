@@ -6,14 +6,13 @@ package statuspage
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/docker/cli/cli/streams"
 	"github.com/mattn/go-runewidth"
 
-	"satld/cmd/satl/internal/output"
+	"satld/internal/host/display"
 )
 
 // WatchInterval is the time between two refreshes of a watch.
@@ -52,42 +51,7 @@ func (p *Page) Add(label, text string) { p.AddAtMost(0, label, text) }
 
 // AddAtMost is like Add, but cuts the text after n lines, unless n is 0.
 func (p *Page) AddAtMost(n int, label, text string) {
-	text = output.Printable(text)
-	indent := runewidth.StringWidth(label)
-	room := max(p.Width-indent, 4)
-	for line := 1; p.Width > 0 && runewidth.StringWidth(text) > room; line++ {
-		if line == n {
-			text = runewidth.Truncate(text, room, "...")
-			break
-		}
-		head := runewidth.Truncate(text, room, "")
-		if i := strings.LastIndexByte(text[:len(head)+1], ' '); i > 0 {
-			head = head[:i]
-		}
-		if head = outsideCommands(text, head); head == text {
-			break
-		}
-		p.Lines = append(p.Lines, label+head)
-		label, text = strings.Repeat(" ", indent), strings.TrimLeft(text[len(head):], " ")
-	}
-	p.Lines = append(p.Lines, label+text)
-}
-
-var pasteable = regexp.MustCompile("`satld? [^`]*`\\S*")
-
-// outsideCommands moves the end of the first line of text out of a command, which could not be pasted with a line
-// break. The terminal wraps a command that is longer than a line.
-func outsideCommands(text, line string) string {
-	for _, at := range pasteable.FindAllStringIndex(text, -1) {
-		switch {
-		case len(line) <= at[0] || len(line) >= at[1]:
-		case at[0] > 0:
-			return strings.TrimRight(text[:at[0]], " ")
-		default:
-			return text[:at[1]]
-		}
-	}
-	return line
+	p.Lines = append(p.Lines, display.Wrap(label, text, p.Width, n)...)
 }
 
 // Cut returns as much of the page as fits on its screen.

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -38,7 +37,7 @@ const (
 
 // noDeadlineWarning keeps the way out of one emergency from causing the next.
 const noDeadlineWarning = "WARNING: later drains of this node also stop all tasks at once, even if that costs a quorum. " +
-	"After this one, run 'satl node update --label-rm satl.drain.deadline %s'\n"
+	"After this one, run 'satl node update --label-rm satl.drain.deadline %s'"
 
 // newDrain returns `satl node drain`.
 func newDrain(docker command.Cli) *cobra.Command {
@@ -68,7 +67,7 @@ run 'satl node update --availability active NODE'.`,
 			return err
 		}
 		if in.Deadline != nil && *in.Deadline == 0 {
-			fmt.Fprintf(docker.Err(), noDeadlineWarning, output.Printable(drain.Node))
+			output.PrintLine(docker.Err(), noDeadlineWarning, drain.Node)
 		}
 		if !*detach {
 			err := followDrain(cmd.Context(), docker.Err(), drain, func(ctx context.Context) (next satl.NodeDrain, err error) {
@@ -85,65 +84,53 @@ run 'satl node update --availability active NODE'.`,
 	return cmd
 }
 
-// followDrain prints each change of a drain until it ends. It returns nil only if all tasks of
-// the node have ended.
+// followDrain shows a drain until it ends. It returns nil only if all tasks of the node have ended.
 func followDrain(ctx context.Context, out io.Writer, drain satl.NodeDrain, read func(context.Context) (satl.NodeDrain, error)) error {
 	node := output.Printable(drain.Node)
-	if drain.State == satl.DrainRunning {
-		fmt.Fprintf(out, "draining node %s: deadline in %v\n", node, drain.Left.Round(time.Second))
+	board := newDrainBoard(out, drain)
+	drain, err := awaitDrain(ctx, board, drain, read)
+	board.Keep()
+	switch {
+	case ctx.Err() != nil:
+		fmt.Fprintln(out, "The drain continues in the background. "+howToEnd(node))
+		return context.Cause(ctx)
+	case errdefs.IsNotFound(err):
+		return err
+	case err != nil:
+		return fmt.Errorf("cannot follow the drain of node %s, which continues: %w", node, err)
+	case drain.State == satl.DrainNone:
+		return fmt.Errorf("the drain of node %s was called off: its availability was changed", node)
+	case drain.State == satl.DrainUnknown:
+		return fmt.Errorf("node %s is down: its tasks are replaced, but it has not confirmed that they have ended", node)
 	}
-	var last satl.NodeDrain
-	for answered := time.Now(); ; {
-		switch drain.State {
-		case satl.DrainNone:
-			return fmt.Errorf("the drain of node %s was called off: its availability was changed", node)
-		case satl.DrainUnknown:
-			return fmt.Errorf("node %s is down: its tasks are replaced, but it has not confirmed that they have ended", node)
-		}
-		printDrainChanges(out, last, drain)
-		if drain.State == satl.DrainComplete {
-			printDrained(out, drain)
-			return nil
-		}
-		last = drain
-		if !loop.Sleep(ctx, drainPoll) {
-			return ctx.Err()
-		}
+	printDrained(out, drain)
+	return nil
+}
+
+// awaitDrain returns the first state of a drain in which it no longer runs.
+func awaitDrain(ctx context.Context, board *drainBoard, drain satl.NodeDrain, read func(context.Context) (satl.NodeDrain, error)) (satl.NodeDrain, error) {
+	board.show(drain)
+	for answered := time.Now(); drain.State == satl.DrainRunning && loop.Sleep(ctx, drainPoll); {
 		next, err := read(ctx)
 		switch {
 		case err == nil:
 			drain, answered = next, time.Now()
-		case errdefs.IsNotFound(err):
-			return err
-		case time.Since(answered) > drainPatience:
-			return fmt.Errorf("cannot follow the drain of node %s, which continues: %w", node, err)
+			board.show(drain)
+		case errdefs.IsNotFound(err), time.Since(answered) > drainPatience:
+			return drain, err
 		}
 	}
+	return drain, nil
 }
 
-// printDrainChanges prints a line for each task that has taken a step.
-func printDrainChanges(out io.Writer, before, now satl.NodeDrain) {
-	for _, t := range now.Tasks {
-		if slices.Contains(before.Tasks, t) {
-			continue
-		}
-		line := t.Name + ": " + string(t.Step)
-		if t.Detail != "" {
-			line += ": " + t.Detail
-		}
-		fmt.Fprintln(out, output.Printable(line))
-	}
-	for _, t := range before.Tasks {
-		if !slices.ContainsFunc(now.Tasks, func(o satl.DrainTask) bool { return o.ID == t.ID }) {
-			fmt.Fprintf(out, "%s: ended, %d left\n", output.Printable(t.Name), len(now.Tasks))
-		}
-	}
+func howToEnd(node string) string {
+	return "To call it off, run `satl node update --availability active " + node + "`."
 }
 
 // printDrained says that the machine can go, and what speaks against that.
 func printDrained(out io.Writer, drain satl.NodeDrain) {
 	for _, t := range drain.Vacant {
-		fmt.Fprintln(out, output.Printable(fmt.Sprintf("WARNING: %s does not run yet: %s", t.Name, t.Detail)))
+		output.PrintLine(out, "WARNING: %s does not run yet: %s", t.Name, t.Detail)
 	}
 	verdict := "the machine can be stopped"
 	if drain.KeepsQuorum {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"satld/api/satl"
+	"satld/test/terminal"
+	"satld/test/testutil"
 )
 
 func TestFollowDrain(t *testing.T) {
@@ -34,11 +36,11 @@ func TestFollowDrain(t *testing.T) {
 		},
 		"active again": {answers: []*satl.NodeDrain{{State: satl.DrainNone}}, err: "was called off"},
 		"down":         {answers: []*satl.NodeDrain{{State: satl.DrainUnknown}}, err: "node n1 is down"},
-		"no answer":    {answers: []*satl.NodeDrain{nil}, err: "which continues: no leader"},
+		"no answer":    {answers: []*satl.NodeDrain{nil}, out: "still waiting after 30 s | n1 draining: 1 task left", err: "which continues: no leader"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var out strings.Builder
+				var out testutil.Buffer
 				err := followDrain(t.Context(), &out, *at("waiting", ""), func(context.Context) (satl.NodeDrain, error) {
 					answer := c.answers[0]
 					if len(c.answers) > 1 {
@@ -49,10 +51,29 @@ func TestFollowDrain(t *testing.T) {
 					}
 					return *answer, nil
 				})
-				if out.String() != begun+c.out || (err == nil) != (c.err == "") || !strings.Contains(fmt.Sprint(err), c.err) {
+				if !strings.HasPrefix(out.String(), begun+c.out) || c.err == "" && out.String() != begun+c.out || (err == nil) != (c.err == "") || !strings.Contains(fmt.Sprint(err), c.err) {
 					t.Errorf("error %v, output:\n%s", err, &out)
 				}
 			})
 		})
+	}
+}
+
+func TestDrainOnATerminal(t *testing.T) {
+	t.Setenv("TERM", "xterm")
+	screen := terminal.Open(t, 80, 24)
+	moving := satl.DrainTask{ID: "a", Name: "web.1", Step: "moving", Detail: "its successor is starting on n2"}
+	drain := satl.NodeDrain{NodeID: "id", Node: "n1", State: satl.DrainRunning, Left: time.Minute, Tasks: []satl.DrainTask{moving}}
+	answers, ended := make(chan satl.NodeDrain), make(chan error)
+	go func() {
+		ended <- followDrain(t.Context(), screen.TTY, drain, func(context.Context) (satl.NodeDrain, error) { return <-answers, nil })
+	}()
+	screen.Await(`\An1     draining  1 task left; deadline in 1 min \(\d+ s\)\nweb.1  moving    its successor is starting on n2 \([1-9]\d* s\)\n`)
+	answers <- satl.NodeDrain{NodeID: "id", Node: "n1", State: satl.DrainComplete}
+	if err := <-ended; err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := screen.Wait(); got != "n1     drained\nweb.1  ended\nnode n1 is drained: the machine can be stopped\n" {
+		t.Errorf("the last screen is:\n%s", got)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"satld/api/satl"
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/output"
+	"satld/internal/host/display"
 )
 
 // newMove returns `satl volume move`.
@@ -65,7 +66,7 @@ func follow(cmd *cobra.Command, docker command.Cli, operation, volume, node stri
 		return err
 	}
 	defer resp.Body.Close()
-	down, err := showProgress(docker.Err(), docker.Err().IsTerminal(), resp.Body)
+	down, err := showProgress(docker.Err(), volume, operation, resp.Body)
 	if err != nil {
 		return err
 	}
@@ -81,16 +82,14 @@ const progressInterval = 10 * time.Second
 
 // showProgress prints the steps of an operation, and how much was copied. It returns how long a task was
 // down, or "" if none was.
-func showProgress(out io.Writer, terminal bool, stream io.Reader) (down string, err error) {
+func showProgress(out io.Writer, volume, operation string, stream io.Reader) (down string, err error) {
+	board := display.NewBoard(display.Of(out), display.Hints{Terminal: "Ctrl-C calls the " + operation + " off, unless the data is in place already."})
+	defer board.Clear()
 	lines := json.NewDecoder(stream)
+	row := display.Row{Name: volume, State: operation, Tone: display.Busy, Awaits: "preparing", Since: time.Now()}
+	board.Set(volume, row)
 	last := ""
 	var printed time.Time
-	end := func() {
-		if terminal && last != "" {
-			fmt.Fprintln(out)
-		}
-	}
-	defer end()
 	for {
 		var p satl.VolumeProgress
 		if err := lines.Decode(&p); err != nil {
@@ -110,18 +109,19 @@ func showProgress(out io.Writer, terminal bool, stream io.Reader) (down string, 
 		}
 		isNew := p.Status != "" && p.Status != last
 		if isNew {
-			end()
+			last, row.Since = p.Status, time.Now()
 		}
-		last = cmp.Or(p.Status, last)
-		text := output.Printable(last)
-		if p.Bytes > 0 && (terminal || !isNew) {
-			text += " " + units.HumanSize(float64(p.Bytes))
+		row.Awaits = cmp.Or(last, row.Awaits)
+		line := last
+		if p.Bytes > 0 {
+			size := units.HumanSize(float64(p.Bytes))
+			if row.Text = size + " copied"; !isNew {
+				line += " " + size
+			}
 		}
-		if terminal {
-			fmt.Fprintf(out, "\r\x1b[K%s", text)
-		} else if isNew || time.Since(printed) >= progressInterval {
-			printed = time.Now()
-			fmt.Fprintln(out, text)
+		if isNew || time.Since(printed) >= progressInterval {
+			row.Lines, printed = []string{line}, time.Now()
 		}
+		board.Set(volume, row)
 	}
 }

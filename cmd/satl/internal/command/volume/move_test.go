@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"satld/test/terminal"
 )
 
 // A log shows every 10 seconds how much was copied.
@@ -23,17 +25,30 @@ func TestVolumeProgressInFile(t *testing.T) {
 			fmt.Fprint(stream, `{"Done":true}`)
 		}()
 		var out strings.Builder
-		if _, err := showProgress(&out, false, lines); err != nil || out.String() != "copying\ncopying 10MB\ncopying 20MB\n" {
+		if _, err := showProgress(&out, "data", "move", lines); err != nil || out.String() != "copying\ncopying 10MB\ncopying 20MB\n" {
 			t.Errorf("%q, %v", out.String(), err)
 		}
 	})
 }
 
-func TestVolumeProgress(t *testing.T) {
-	t.Parallel()
-	var terminal strings.Builder
-	stream := `{"Status":"copying"}{"Bytes":2000000}{"Status":"stopping tasks"}{"Done":true}`
-	if _, err := showProgress(&terminal, true, strings.NewReader(stream)); err != nil || terminal.String() != "\r\x1b[Kcopying\r\x1b[Kcopying 2MB\n\r\x1b[Kstopping tasks\n" {
-		t.Errorf("on a terminal: %q, %v", terminal.String(), err)
+func TestVolumeProgressOnATerminal(t *testing.T) {
+	t.Setenv("TERM", "xterm")
+	screen := terminal.Open(t, 80, 24)
+	lines, stream := io.Pipe()
+	ended := make(chan error)
+	go func() {
+		_, err := showProgress(screen.TTY, "data", "move", lines)
+		ended <- err
+	}()
+	fmt.Fprint(stream, `{"Status":"copying"}{"Bytes":2000000}`)
+	screen.Await(`\Adata  move +2MB copied; copying \([1-9]\d* s\)\n\z`)
+	fmt.Fprint(stream, `{"Status":"stopping tasks"}`)
+	screen.Await(`\Adata  move +2MB copied; stopping tasks \(\d+ s\)\n\z`)
+	fmt.Fprint(stream, `{"Done":true}`)
+	if err := <-ended; err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := screen.Wait(); got != "" {
+		t.Errorf("the last screen is:\n%s", got)
 	}
 }

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package display
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/charmbracelet/x/ansi"
+
+	"satld/internal/util/escape"
+)
+
+// Wrap returns a label and a text, which may come from users, in lines of a width. Further lines are indented like the
+// first. The text is cut after most lines. A width or most of 0 is no limit.
+func Wrap(label, text string, width, most int) (lines []string) {
+	text = strings.TrimSpace(escape.Line(text))
+	indent := ansi.StringWidth(label)
+	room := max(width-indent, 4)
+	for width > 0 && ansi.StringWidth(text) > room {
+		if len(lines)+1 == most {
+			text = ansi.Truncate(text, room, "...")
+			break
+		}
+		head := ansi.Truncate(text, room, "")
+		if i := strings.LastIndexByte(text[:len(head)+1], ' '); i > 0 {
+			head = head[:i]
+		}
+		if head = outsideCommands(text, head); head == text || head == "" {
+			break
+		}
+		lines = append(lines, label+head)
+		label, text = strings.Repeat(" ", indent), strings.TrimLeft(text[len(head):], " ")
+	}
+	return append(lines, label+text)
+}
+
+var pasteable = regexp.MustCompile("`satld? [^`]*`\\S*")
+
+// outsideCommands moves the end of the first line of text out of a command, which could not be pasted with a line
+// break. The terminal wraps a command that is longer than a line.
+func outsideCommands(text, line string) string {
+	for _, at := range pasteable.FindAllStringIndex(text, -1) {
+		switch {
+		case len(line) <= at[0] || len(line) >= at[1]:
+		case at[0] > 0:
+			return strings.TrimRight(text[:at[0]], " ")
+		default:
+			return text[:at[1]]
+		}
+	}
+	return line
+}
