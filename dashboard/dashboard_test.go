@@ -358,7 +358,9 @@ func TestHostileTextStaysText(t *testing.T) {
 	s := &status.Services[0]
 	s.Name, s.Stack, s.Image, s.Problem.Advice, status.Nodes[0].Name, status.Problems = hostile, hostile, hostile, "`"+hostile+"`", hostile, []string{hostile}
 	status.Warnings, s.Notes = []string{hostile + "`" + hostile + "`"}, []satl.Note{{Text: hostile, Advice: hostile}}
+	s.Ports = []string{hostile}
 	d.answers["/satl/v1/status"] = status
+	d.answers["/satl/v1/availability"] = satl.Availability{Warnings: []string{hostile}, Services: []satl.Timeline{{ID: "id", Deploys: []satl.DeployMark{{Outcome: hostile}}}}}
 	for _, path := range pages {
 		page := d.page(t, path, "pw", http.StatusOK)
 		if reads(t, page, hostile); strings.Contains(page, "<script>") || strings.Contains(page, `"'>`) {

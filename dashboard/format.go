@@ -21,7 +21,6 @@ var templates = sync.OnceValue(func() *template.Template {
 		"asset":    assetURL,
 		"line":     escape.Line,
 		"image":    imageName,
-		"join":     strings.Join,
 		"took":     took,
 		"backward": slices.Backward[[]probe],
 		"spans":    spans,

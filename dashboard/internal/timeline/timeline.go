@@ -14,7 +14,7 @@ import (
 	"satld/internal/util/loop"
 )
 
-// Line is the drawing of a satl.Timeline. In it a bar is 1 wide, the bars end at the height of 24, and the marks at 32.
+// Line is the drawing of a satl.Timeline.
 type Line struct {
 	Bars    int
 	Runs    []Run
@@ -31,28 +31,11 @@ type Run struct {
 	Title    string
 }
 
-// Path returns the run as a path of SVG. The style sheet gives it its thickness, and cuts it into bars.
-func (r Run) Path() string {
-	if r.Level == Degraded {
-		return fmt.Sprintf("M%d 3H%dM%[1]d 12H%[2]dM%[1]d 21H%[2]d", r.From, r.To)
-	}
-	middle := [levels]int{Down: 12, Up: 16, Idle: 20, NoData: 23}
-	return fmt.Sprintf("M%d %dH%d", r.From, middle[r.Level], r.To)
-}
-
 // Mark stands for the deploys during one bar.
 type Mark struct {
 	Bar    int
 	Failed bool // one of them has
 	Titles []string
-}
-
-// Path returns the mark as a path of SVG: a cross if a deploy has failed, and else a triangle.
-func (m Mark) Path() string {
-	if m.Failed {
-		return fmt.Sprintf("M%d 26m-.075 0l.9 6m0-6l-.9 6", m.Bar)
-	}
-	return fmt.Sprintf("M%d.375 26l.5 6h-1z", m.Bar)
 }
 
 // Grid is the bars of a window at one time. All lines of a page share it.
