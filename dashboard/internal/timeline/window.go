@@ -2,7 +2,10 @@
 
 package timeline
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 const day = 24 * time.Hour
 
@@ -24,6 +27,9 @@ var Windows = []Window{
 	{"7d", "7 days", 7 * day, 3 * time.Hour},
 	{"30d", "30 days", 30 * day, 12 * time.Hour},
 }
+
+// Last returns the window as it follows "the last": hour, 7 days.
+func (w Window) Last() string { return strings.TrimPrefix(w.Title, "1 ") }
 
 // Bars returns the number of bars. They begin at round times, so that an outage stays in its bar, and the first and
 // the last one together make a step.

@@ -32,12 +32,14 @@ func TestAvailabilityInChromium(t *testing.T) {
 	port := d.Port(0)
 	create("web", "--publish", fmt.Sprint(port, ":80"), "--update-order", "start-first", "--update-monitor", "1ms", "app:1", "/app")
 	create("db", "--restart-delay", "1s", "app:1", "sleep", "1000")
+	create("single", "--health-cmd", `test -z "$V"`, "--health-interval", "300ms", "--health-timeout", "20s",
+		"--health-start-period", "10m", "--health-start-interval", "300ms", "app:1", "sleep", "1000")
 	create("spare", "app:1", "sleep", "1000")
 	create("migrate", "--restart-condition", "none", "app:1", "true")
 	create("backup", "--mode", "replicated-job", "app:1", "true")
 
 	b.do(chromedp.Navigate(satlDashboard(d)))
-	for _, name := range []string{"web", "db", "spare"} {
+	for _, name := range []string{"web", "db", "single", "spare"} {
 		b.shows(name, `words.includes("healthy 1/1") && share == "100 %" && row.querySelector(".unknown + .up")`)
 	}
 	b.shows("web", fmt.Sprintf(`words.includes("*:%d->80/tcp")`, port))
@@ -53,7 +55,14 @@ func TestAvailabilityInChromium(t *testing.T) {
 	b.shows("spare", `words.trim().endsWith("stopped") && row.querySelector(".line").ariaLabel.includes("idle") && share == "100 %"`)
 	b.await("only the crash is an incident", `document.querySelectorAll("#incidents tbody tr").length == 1 &&
 		document.querySelector("#incidents").textContent.includes("db crashed")`)
-	b.await("idle services are counted apart", `/2 of 2 services healthy\s+2 healthy\s+2 finished\s+1 stopped/.test(text)`)
+	b.await("idle services are counted apart", `/3 of 3 services healthy\s+3 healthy\s+2 finished\s+1 stopped/.test(text)`)
+
+	// An update without a serving task is an outage, and a restart of satld is none.
+	d.Term()
+	d.Start()
+	d.Docker("service", "update", "-d", "--no-resolve-image", "--env-add", "V=2", "single")
+	b.shows("single", `words.includes("0/1") && row.querySelector(".line .down") && /^\d\d?\.\d\d % down/.test(share)`)
+	b.shows("web", `share == "100 %"`)
 
 	for _, scheme := range []string{"light", "dark"} {
 		media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}
