@@ -115,6 +115,24 @@ func checkParallelism(value string) string {
 // admitServiceLabels checks the labels of the service, and the names of its
 // container labels. The values of those are checked by the packages that use them.
 func admitServiceLabels(spec *swarm.ServiceSpec) error {
+	if err := admitOwnLabels(spec); err != nil {
+		return under(keyServiceLabels, err)
+	}
+	return under(keyContainerLabels, admitContainerLabels(spec))
+}
+
+// The keys of a Compose file that have the two kinds of labels.
+const keyServiceLabels, keyContainerLabels = "deploy.labels", "labels"
+
+// adviseMove returns the end of an error about a label under the wrong key, or "" for a service without a file.
+func adviseMove(spec *swarm.ServiceSpec, from, to string) string {
+	if spec.Labels[stackLabel] == "" {
+		return ""
+	}
+	return fmt.Sprintf(": move it from %s to %s", from, to)
+}
+
+func admitOwnLabels(spec *swarm.ServiceSpec) error {
 	for _, name := range ownLabels(spec.Labels) {
 		if strings.HasPrefix(name, apps.LabelPrefix) {
 			if err := admitAppLabel(name, spec.Labels[name]); err != nil {
@@ -125,7 +143,7 @@ func admitServiceLabels(spec *swarm.ServiceSpec) error {
 		check, ok := serviceLabels[name]
 		switch {
 		case !ok && isContainerLabel(name):
-			return fault.Invalid("label %s is a container label, not a service label", name)
+			return fault.Invalid("label %s is a container label, not a service label%s", name, adviseMove(spec, keyServiceLabels, "the service's own key labels, beside image"))
 		case !ok:
 			return errUnknownLabel(name)
 		}
@@ -136,9 +154,10 @@ func admitServiceLabels(spec *swarm.ServiceSpec) error {
 	if e := spec.EndpointSpec; e != nil && e.Mode == swarm.ResolutionModeDNSRR && spec.Labels[allocator.LabelNameVIP] == "true" {
 		return fault.Invalid("label %s needs endpoint mode vip: in mode dnsrr a service has no virtual IP", allocator.LabelNameVIP)
 	}
-	if err := admitAppHealth(spec); err != nil {
-		return err
-	}
+	return admitAppHealth(spec)
+}
+
+func admitContainerLabels(spec *swarm.ServiceSpec) error {
 	for _, name := range ownLabels(spec.TaskTemplate.ContainerSpec.Labels) {
 		if strings.HasPrefix(name, apps.LabelPrefix) {
 			if err := admitAppLabel(name, spec.TaskTemplate.ContainerSpec.Labels[name]); err != nil {
@@ -149,7 +168,7 @@ func admitServiceLabels(spec *swarm.ServiceSpec) error {
 		switch _, ofService := serviceLabels[name]; {
 		case name == healthcheck.LabelRequires:
 		case ofService:
-			return fault.Invalid("label %s is a service label, not a container label", name)
+			return fault.Invalid("label %s is a service label, not a container label%s", name, adviseMove(spec, keyContainerLabels, keyServiceLabels))
 		case !isContainerLabel(name):
 			return errUnknownLabel(name)
 		}

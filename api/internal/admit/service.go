@@ -142,9 +142,9 @@ func SpecWith(spec *swarm.ServiceSpec, images Images) (Result, error) {
 		key   string // of a Compose file
 		check func(*swarm.ServiceSpec) error
 	}{
-		{"", admitRuntime}, {"", admitName}, {"labels", admitServiceLabels}, {"labels", admitScheduling}, {"labels", admitCanaries}, {"labels", admitRequires},
+		{"", admitRuntime}, {"", admitName}, {"", admitServiceLabels}, {keyServiceLabels, admitScheduling}, {keyServiceLabels, admitCanaries}, {"labels", admitRequires},
 		{"", admitContainer}, {"volumes", admitMounts}, {"deploy.resources", admitResources},
-		{"deploy.restart_policy", admitRestart}, {"labels", admitBackoff}, {"deploy.placement", admitPlacement}, {"logging", admitLogDriver}, {"ports", admitPorts},
+		{"deploy.restart_policy", admitRestart}, {keyServiceLabels, admitBackoff}, {"deploy.placement", admitPlacement}, {"logging", admitLogDriver}, {"ports", admitPorts},
 		{"ports", admitPortAddresses},
 	} {
 		if err := c.check(spec); err != nil {

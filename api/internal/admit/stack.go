@@ -176,7 +176,7 @@ func admitStartOrder(spec *swarm.ServiceSpec, others map[string]map[string]strin
 		return names
 	})
 	if cycle != nil {
-		return under("labels", fault.Invalid("label %s: services would wait for each other: %s", orchestrator.LabelAfter, strings.Join(cycle, " after ")))
+		return under(keyServiceLabels, fault.Invalid("label %s: services would wait for each other: %s", orchestrator.LabelAfter, strings.Join(cycle, " after ")))
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func TestStartOrderCycle(t *testing.T) {
 	}
 	f.must(t, 201, "POST", "/services/create", spec("web", "api"))
 	f.must(t, 201, "POST", "/services/create", spec("api", "db,other"))
-	const want = "services.db.labels: label satl.start.after: services would wait for each other: shop_db after shop_web after shop_api after shop_db"
+	const want = "services.db.deploy.labels: label satl.start.after: services would wait for each other: shop_db after shop_web after shop_api after shop_db"
 	if status, _, body := f.do(t, "POST", "/services/create", spec("db", "web")); status != 400 || !strings.Contains(body, want) {
 		t.Errorf("status %d, %s; want %q", status, body, want)
 	}

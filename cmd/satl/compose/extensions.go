@@ -12,7 +12,7 @@ import (
 )
 
 // quoteExtensionKeys makes strings of keys such as 80 in the x- sections of a file, because both loaders refuse
-// them even there. A file without such keys stays as it is, so that errors name the right lines.
+// them even there. A file without such keys stays as it is.
 func quoteExtensionKeys(text []byte) ([]byte, error) {
 	var documents []*yaml.Node
 	quoted := 0

@@ -15,6 +15,7 @@ import (
 	stacktypes "github.com/docker/cli/cli/compose/types"
 	"github.com/sirupsen/logrus"
 
+	"satld/cmd/satl/internal/fileline"
 	"satld/internal/model/reason"
 	"satld/internal/model/taskopts"
 )
@@ -30,6 +31,7 @@ type Project struct {
 
 	model     *types.Project      // also has what a stack file cannot express
 	annotated map[string][]string // see labelAnnotations
+	lines     *fileline.Files
 	extras
 }
 
@@ -37,8 +39,9 @@ type Project struct {
 func (s *Source) Load(ctx context.Context, services []string) (*Project, error) {
 	p, err := s.load(ctx, services)
 	if err != nil {
-		return nil, err
+		return nil, s.lines.OfLoader(err)
 	}
+	p.lines = &s.lines
 	return p, s.scaleStack(p.Stack)
 }
 
@@ -60,11 +63,12 @@ func (s *Source) load(ctx context.Context, services []string) (*Project, error) 
 	if stackErr != nil {
 		return nil, err
 	}
-	p := &Project{Name: s.Name, Stack: stack, model: &types.Project{}, Invalid: err}
+	p := &Project{Name: s.Name, Stack: stack, model: &types.Project{}}
 	if p.CheckImages() != nil { // as one that builds them
 		return nil, err
 	}
-	logrus.Warnf("%v: the file is read as by 'satl stack deploy'", err)
+	p.Invalid = s.lines.OfLoader(err)
+	logrus.Warnf("the file is read as by 'satl stack deploy', because Compose refuses it: %v", p.Invalid)
 	warn(warnings)
 	return p, nil
 }
@@ -84,7 +88,7 @@ func (s *Source) loadModel(ctx context.Context, services []string) (_ *types.Pro
 	}()
 	options := []func(*loader.Options){loader.WithDiscardEnvFiles, func(o *loader.Options) {
 		o.SetProjectName(loader.NormalizeProjectName(s.Name), true)
-		o.Interpolate.LookupValue = s.details.LookupEnv
+		o.Interpolate.LookupValue, o.Interpolate.Substitute = s.details.LookupEnv, s.lines.Substitute()
 		o.SkipNormalization, o.Profiles, o.SelectedServices = true, s.profiles, services
 	}}
 	details := s.details
@@ -163,6 +167,9 @@ func (s *Source) loadStack(text []byte, prepare func(mapping)) (*stacktypes.Conf
 
 // Model returns the project as compose-go has read it. It is empty for a stack file.
 func (p *Project) Model() *types.Project { return p.model }
+
+// Locate is like Source.Locate.
+func (p *Project) Locate(err error) error { return p.lines.OfDeploy(err) }
 
 // Defines reports whether the files have a service, in any profile.
 func (p *Project) Defines(name string) bool {

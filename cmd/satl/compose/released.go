@@ -9,6 +9,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/docker/api/types/swarm"
+
+	"satld/cmd/satl/internal/fileline"
 )
 
 // Releases have these functions for docker's `stack deploy`, which satl no longer runs.
@@ -70,7 +72,7 @@ func StackFile(name string, stdin io.Reader) ([]byte, error) {
 
 // StackFiles returns files, or stdin for "-", as docker's `stack deploy` accepts them.
 func StackFiles(names []string, stdin io.Reader) ([][]byte, error) {
-	files, warnings, err := stackFiles(names, stdin)
+	files, warnings, err := stackFiles(names, stdin, new(fileline.Files))
 	if err != nil {
 		return nil, err
 	}

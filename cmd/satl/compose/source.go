@@ -23,6 +23,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"satld/cmd/satl/internal/checkout"
+	"satld/cmd/satl/internal/fileline"
 	"satld/internal/util/textfile"
 )
 
@@ -44,6 +45,7 @@ type Source struct {
 
 	details  types.ConfigDetails
 	profiles []string
+	lines    fileline.Files
 }
 
 // Find reads the files of a project. The file "-" is stdin.
@@ -75,9 +77,10 @@ func (o Options) Find(stdin io.Reader) (*Source, error) {
 		return nil, err
 	}
 	s.Checkout = checkout.New(s.details.WorkingDir, cmp.Or(found.ConfigPaths...))
+	s.lines = fileline.Files{Dir: s.details.WorkingDir, Env: s.details.LookupEnv}
 	needsEnv := len(o.EnvFiles) > 0
 	for _, name := range found.ConfigPaths {
-		text, err := readFile(name, stdin)
+		text, err := readComposeFile(name, stdin, &s.lines)
 		if err != nil {
 			return nil, err
 		}
@@ -94,6 +97,9 @@ func (o Options) Find(stdin io.Reader) (*Source, error) {
 
 // HasFile reports whether the project has a Compose file.
 func (s *Source) HasFile() bool { return len(s.details.ConfigFiles) > 0 }
+
+// Locate adds the file and the line to an error about a key of the project, such as a refusal of the daemon.
+func (s *Source) Locate(err error) error { return s.lines.OfDeploy(err) }
 
 // list splits a variable such as COMPOSE_PROFILES.
 func list(value string) (items []string) {
@@ -147,7 +153,17 @@ func (s *Source) setName(flag string) error {
 	return nil
 }
 
-// readFile returns the text of a Compose file, or of stdin for "-", as the loaders need it.
+// readComposeFile returns a file as the loaders need it, and adds it to lines as it was written.
+func readComposeFile(name string, stdin io.Reader, lines *fileline.Files) ([]byte, error) {
+	text, err := readFile(name, stdin)
+	if err != nil {
+		return nil, err
+	}
+	lines.Add(name, text)
+	return quoteExtensionKeys(text)
+}
+
+// readFile returns the text of a file, or of stdin for "-".
 func readFile(name string, stdin io.Reader) ([]byte, error) {
 	from := stdin
 	if name != "-" {
@@ -158,11 +174,7 @@ func readFile(name string, stdin io.Reader) ([]byte, error) {
 		defer f.Close()
 		from = f
 	}
-	text, err := decode(from, name)
-	if err != nil {
-		return nil, err
-	}
-	return quoteExtensionKeys(text)
+	return decode(from, name)
 }
 
 func decode(r io.Reader, name string) ([]byte, error) {

@@ -21,6 +21,7 @@ import (
 	stacktypes "github.com/docker/cli/cli/compose/types"
 	"github.com/sirupsen/logrus"
 
+	"satld/cmd/satl/internal/fileline"
 	"satld/internal/model/taskopts"
 )
 
@@ -38,10 +39,12 @@ func (o StackOptions) Load(ctx context.Context, stdin io.Reader) (*Project, erro
 		return nil, err
 	}
 	var consumed bytes.Buffer
-	stack, warnings, refusal := o.asStack(names, io.TeeReader(stdin, &consumed))
+	lines := &fileline.Files{Env: os.LookupEnv}
+	stack, warnings, refusal := o.asStack(names, io.TeeReader(stdin, &consumed), lines)
 	if refusal == nil {
 		refusal = stack.CheckImages()
 	}
+	refusal = lines.OfStackLoader(refusal)
 	if refusal != nil && !o.SkipInterpolation {
 		project, err := o.asProject(ctx, io.MultiReader(&consumed, stdin))
 		if err == nil {
@@ -49,7 +52,7 @@ func (o StackOptions) Load(ctx context.Context, stdin io.Reader) (*Project, erro
 			return project, nil
 		}
 		lacksFile := errors.Is(refusal, os.ErrNotExist) && errors.Is(err, os.ErrNotExist)
-		if !lacksFile {
+		if !lacksFile && refusal.Error() != err.Error() {
 			refusal = fmt.Errorf("as a stack file: %w\nas a Compose project: %w", refusal, err)
 		}
 		warnings = append(warnings, fmt.Sprint("the file is no Compose project: ", err))
@@ -80,8 +83,8 @@ func (o StackOptions) asProject(ctx context.Context, stdin io.Reader) (*Project,
 	return source.Load(ctx, nil)
 }
 
-func (o StackOptions) asStack(names []string, stdin io.Reader) (_ *Project, warnings []string, _ error) {
-	files, warnings, err := stackFiles(names, stdin)
+func (o StackOptions) asStack(names []string, stdin io.Reader, lines *fileline.Files) (_ *Project, warnings []string, _ error) {
+	files, warnings, err := stackFiles(names, stdin, lines)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -89,6 +92,7 @@ func (o StackOptions) asStack(names []string, stdin io.Reader) (_ *Project, warn
 	if details.WorkingDir, err = stackDir(names[0]); err != nil {
 		return nil, nil, err
 	}
+	lines.Dir = details.WorkingDir
 	ignored := map[string][]string{}
 	for i, file := range files {
 		details.ConfigFiles = append(details.ConfigFiles, stacktypes.ConfigFile{Filename: names[i], Config: file})
@@ -104,7 +108,7 @@ func (o StackOptions) asStack(names []string, stdin io.Reader) (_ *Project, warn
 			deploy.Labels = taskopts.AddIgnored(deploy.Labels, key)
 		}
 	}
-	return &Project{Name: o.Name, Stack: stack, IsStackFile: true, model: &types.Project{}}, warnings, nil
+	return &Project{Name: o.Name, Stack: stack, IsStackFile: true, model: &types.Project{}, lines: lines}, warnings, nil
 }
 
 // loadDetails runs docker's loader of stack files.

@@ -14,6 +14,7 @@ import (
 	stackloader "github.com/docker/cli/cli/compose/loader"
 	"github.com/docker/cli/cli/compose/template"
 
+	"satld/cmd/satl/internal/fileline"
 	"satld/internal/model/depends"
 )
 
@@ -22,10 +23,10 @@ type mapping = map[string]any
 
 // stackFiles returns files, or stdin for "-", as docker's loader accepts them. In several files, only the addresses
 // of ports are rewritten. Variables are left to docker, except in those ports.
-func stackFiles(names []string, stdin io.Reader) (files []mapping, warnings []string, err error) {
+func stackFiles(names []string, stdin io.Reader, lines *fileline.Files) (files []mapping, warnings []string, err error) {
 	files = make([]mapping, len(names))
 	for i, name := range names {
-		text, err := readFile(name, stdin)
+		text, err := readComposeFile(name, stdin, lines)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -4,6 +4,8 @@
 package compose
 
 import (
+	"errors"
+
 	"github.com/docker/cli/cli"
 	"github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
@@ -44,7 +46,11 @@ func newCompose(docker *command.DockerCli, version string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return run(cmd, source, args)
+			err = run(cmd, source, args)
+			if errors.As(err, new(cli.StatusError)) { // of a command in a task
+				return err
+			}
+			return source.Locate(err)
 		}
 	}
 

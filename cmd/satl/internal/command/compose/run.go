@@ -43,7 +43,8 @@ func newComposeRun(docker command.Cli, project inProject) *cobra.Command {
 	cmd.Flags().BoolVar(&r.rebuild, "build", false, "Build the images first, even if they exist")
 	addPullFlags(cmd, &r.images)
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
-		return taskrun.Status(r.run(cmd, source, args[0], args[1:]))
+		ended, err := r.run(cmd, source, args[0], args[1:])
+		return taskrun.Status(ended, source.Locate(err))
 	})
 	return cmd
 }

@@ -52,7 +52,7 @@ func replaceStackDeploy(root *cobra.Command, docker command.Cli) {
 		if !d.Wait && !chosen && !flags.DryRun {
 			fmt.Fprintln(docker.Err(), "The services start in the background. To wait for them, use --wait-timeout or --detach=false.")
 		}
-		return d.DeployProject(cmd.Context(), p)
+		return p.Locate(d.DeployProject(cmd.Context(), p))
 	}
 }
 

@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package fileline
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/schema"
+	"go.yaml.in/yaml/v4"
+
+	"satld/internal/model/reason"
+)
+
+// syntaxError describes the first file that is not YAML. It returns "" if all are, or if the parser names no line.
+func (f *Files) syntaxError() string {
+	roots := f.all()
+	for _, one := range f.read {
+		if one.err == nil {
+			continue
+		}
+		e, ok := reason.OfYAML(one.err.Error())
+		if !ok {
+			return ""
+		}
+		line, text := explain(e, strings.Split(strings.ReplaceAll(string(one.text), "\r\n", "\n"), "\n"))
+		return one.at(line) + ": " + text
+	}
+	for _, root := range roots {
+		if text := duplicateKey(root); text != "" {
+			return text
+		}
+	}
+	return ""
+}
+
+func duplicateKey(root node) string {
+	for n := range root.written() {
+		if n.value.Kind != yaml.MappingNode {
+			continue
+		}
+		lines := map[string]int{}
+		for pair := range slices.Chunk(n.value.Content, 2) {
+			key := pair[0]
+			if first, ok := lines[key.Value]; ok && key.Value != "<<" {
+				return fmt.Sprintf("%s: the key %s is already defined at line %d: merge the two, or check their indentation", n.file.at(key.Line), key.Value, first)
+			}
+			lines[key.Value] = key.Line
+		}
+	}
+	return ""
+}
+
+func indentOf(line string) int { return len(line) - len(strings.TrimLeft(line, " ")) }
+
+// Text that is copied from a web page often has no-break spaces.
+const noBreakSpace, hasNoBreakSpace = "\u00a0", " has a no-break space, which YAML takes for a letter: replace it with a plain space"
+
+var misplacedSpace = regexp.MustCompile(`^[ -]*([\w.-]+:)?` + noBreakSpace)
+
+// explain returns the line of a mistake, and what to do about it.
+func explain(e reason.YAMLError, lines []string) (line int, text string) {
+	const noKey = "this line is neither a key nor an item: write 'key: value' or '- item', each with its space"
+	e.Line = min(e.Line, len(lines))
+	written := lines[e.Line-1]
+	runes := []rune(written)
+	column := min(e.Column-1, len(runes))
+	before, rest := string(runes[:column]), string(runes[column:])
+	beginsLine := strings.TrimSpace(before) == ""
+	for _, n := range []int{e.Began, e.Line - 1, e.Line} {
+		if n > 0 && misplacedSpace.MatchString(lines[min(n, len(lines))-1]) {
+			return n, "this line" + hasNoBreakSpace
+		}
+	}
+	bare := bareWords(lines[:e.Line-1])
+	switch {
+	case e.Kind == reason.BadTab, e.Kind == reason.BadCharacter && strings.HasPrefix(rest, "\t"):
+		return e.Line, "this line has a tab, which YAML does not allow here: use spaces instead"
+	case e.Kind == reason.BadCharacter:
+		return e.Line, fmt.Sprintf("a value cannot begin with %.1q: put it in quotes", rest)
+	case e.Kind == reason.MissingColon:
+		return e.Began, noKey
+	case e.Kind == reason.ExtraColon && strings.Contains(before, ": "):
+		return e.Line, "a colon in this value would begin another key: put the value in quotes"
+	case bare > 0 && (e.Kind == reason.ExtraColon || e.Kind == reason.Misaligned && beginsLine && indentOf(written) > indentOf(lines[bare-1])):
+		return bare, noKey
+	case e.Kind == reason.OpenQuote:
+		return e.Began, "a quote on this line is never closed"
+	case e.Kind == reason.OpenBracket:
+		return e.Began, "a bracket on this line is never closed, or a comma or a quote is missing after it"
+	case e.Kind == reason.BadEscape:
+		return e.Line, "a backslash in double quotes begins an escape: double it, or use single quotes"
+	case e.Kind == reason.UnknownAnchor:
+		return e.Line, e.Text + ": define it with & further up in this file, or put the value in quotes"
+	case e.Kind == reason.Misaligned && !beginsLine:
+		if open := openQuote(lines[:e.Line-1], e.Began); open > 0 {
+			return open, "a quote on this line is never closed"
+		}
+		return e.Line, fmt.Sprintf("unexpected %q: put the whole value in quotes, or begin a new line", rest)
+	case e.Kind != reason.Misaligned && e.Kind != reason.ExtraColon:
+		return e.Line, "invalid YAML: " + e.Text
+	}
+	if line, spaces, ok := reindent(lines, e.Line); ok {
+		return line, fmt.Sprintf("wrong indentation: begin this line with %d spaces instead of %d", spaces, indentOf(lines[line-1]))
+	}
+	if e.Kind == reason.ExtraColon {
+		return e.Line, "this line continues the value above it: indent both alike, or remove that value"
+	}
+	return e.Line, "this line does not line up with those above it: indent all keys or items of a block by the same number of spaces"
+}
+
+// bareWords returns the number of the last line that is no comment if it is neither a key nor an item, or else 0.
+func bareWords(lines []string) int {
+	for i, line := range slices.Backward(lines) {
+		words := strings.Fields(line)
+		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
+			continue
+		}
+		if words[0] == "-" || strings.HasSuffix(words[0], ":") {
+			return 0
+		}
+		return i + 1
+	}
+	return 0
+}
+
+// openQuote returns the last line from first on whose value begins with a quote that does not end there, or 0.
+func openQuote(lines []string, first int) int {
+	for i := len(lines) - 1; i >= first-1; i-- {
+		for _, quote := range []string{`"`, `'`} {
+			begins := strings.Contains(lines[i], ": "+quote) || strings.Contains(lines[i], "- "+quote)
+			if begins && strings.Count(lines[i], quote) == 1 {
+				return i + 1
+			}
+		}
+	}
+	return 0
+}
+
+// suspects is how many lines reindent tries. The parser notices an outdented key only at the end of its block.
+const suspects = 30
+
+// reindent returns a line that makes a valid Compose file with another indentation, and the nearest such indentation.
+// That is the line at which the parser gave up, or else the only one before it.
+func reindent(lines []string, last int) (line, spaces int, ok bool) {
+	levels := indentations(lines)
+	for n := last; n >= max(last-suspects, 1); n-- {
+		now := indentOf(lines[n-1])
+		distance := func(level int) int { return max(level-now, now-level) }
+		slices.SortStableFunc(levels, func(a, b int) int { return distance(a) - distance(b) })
+		i := slices.IndexFunc(levels, func(level int) bool {
+			changed := slices.Clone(lines)
+			changed[n-1] = strings.Repeat(" ", level) + lines[n-1][now:]
+			return isCompose(strings.Join(changed, "\n"), n)
+		})
+		switch {
+		case i < 0:
+			continue
+		case n == last:
+			return n, levels[i], true
+		case ok:
+			return 0, 0, false
+		}
+		line, spaces, ok = n, levels[i], true
+	}
+	return line, spaces, ok
+}
+
+// indentations returns those that a file uses on purpose. An odd one is a slip if it is used once, or if the first step is even.
+func indentations(lines []string) (levels []int) {
+	uses := map[int]int{}
+	for _, text := range lines {
+		uses[indentOf(text)]++
+	}
+	for _, text := range lines {
+		n := indentOf(text)
+		isSlip := n%2 == 1 && (uses[n] == 1 || len(levels) > 1 && levels[1]%2 == 0)
+		if !isSlip && !slices.Contains(levels, n) && strings.TrimSpace(text) != "" {
+			levels = append(levels, n)
+		}
+	}
+	return levels
+}
+
+// isCompose reports whether a text is a valid Compose file in which a line has a key or an item, and continues no value.
+func isCompose(text string, line int) (begins bool) {
+	documents, err := parse([]byte(text))
+	if err != nil {
+		return false
+	}
+	for _, d := range documents {
+		var file map[string]any // the type that the schema takes
+		if d.Decode(&file) != nil || schema.Validate(file) != nil {
+			return false
+		}
+		for n := range newNode(nil, d, d).written() {
+			begins = begins || n.key.Line == line
+		}
+	}
+	return begins
+}
