@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/docker/cli/cli"
 	"github.com/docker/cli/cli/command"
@@ -39,12 +38,25 @@ var removed = []string{
 // replaced are docker's commands that satl has its own version of.
 var replaced = []string{"info", "system info", "volume ls", "volume update", "context use"}
 
+// about begins the help.
+const about = `Run services that get traffic only while they are healthy
+
+Every day, in the directory of a Compose file:
+  satl compose up        Deploy the file, and wait until it is healthy
+  satl status            Show what is broken, since when and why
+  satl compose ps        List what runs, with its ports
+  satl compose logs      Show the output of the services
+  satl compose rollback  Return to the previous release
+  satl incidents         Show what has happened, when and why
+  satl dashboard         Watch it all in a browser`
+
 // newRoot returns the command tree: docker's and satl's own commands. options are set
 // when the global flags are parsed.
 func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.ClientOptions) {
 	root = &cobra.Command{
 		Use:              "satl [OPTIONS] COMMAND [ARG...]",
 		Short:            "Run services that get traffic only while they are healthy",
+		Long:             about,
 		SilenceUsage:     true,
 		SilenceErrors:    true,
 		TraverseChildren: true,
@@ -98,9 +110,10 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	groupServiceFlags(root, docker)
 	escapeOutput(root, docker)
 	rebrand.Hints(root, docker)
-	completeServices(root)
+	compose.AcceptShortNames(root, docker)
 	cmdtree.Visit(root, func(c *cobra.Command) {
 		c.DisableFlagsInUseLine = true
+		delete(c.Annotations, "category-top") // docker's common commands, which are about containers
 		rebrand.Help(c)
 		hideUnsupported(c)
 	})
@@ -113,14 +126,4 @@ func setGlobalFlags(root *cobra.Command) {
 	host := root.Flags().Lookup("host")
 	host.Usage, host.DefValue = fmt.Sprintf("Daemon to connect to: a socket, ssh:// or tcp:// (overrides %s)", connection.EnvHost), connection.DefaultHost
 	root.Flags().Lookup("context").Usage = fmt.Sprintf("Context to connect to (overrides %s and %s)", connection.EnvHost, connection.EnvContext)
-}
-
-// completeServices makes satl's own commands complete the names of services, as docker's do.
-func completeServices(root *cobra.Command) {
-	names := cmdtree.Find(root, "service ps").ValidArgsFunction
-	cmdtree.Visit(root, func(c *cobra.Command) {
-		if c.ValidArgsFunction == nil && (strings.HasSuffix(c.Use, " SERVICE") || c.Name() == "status" || c.Name() == "promote") {
-			c.ValidArgsFunction = names
-		}
-	})
 }

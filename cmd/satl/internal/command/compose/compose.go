@@ -31,8 +31,18 @@ func newCompose(docker *command.DockerCli, version string) *cobra.Command {
 	group := &cobra.Command{
 		Use:   "compose",
 		Short: "Run a Compose file as a stack, under the name of its project",
-		Args:  cli.NoArgs,
-		RunE:  command.ShowHelp(docker.Err()),
+		Long: `Run a Compose file as a stack, under the name of its project
+
+Every day:
+  up        Deploy the file, and wait until its services are healthy
+  ps        List what runs, with its ports
+  logs      Show the output of the services
+  exec      Run a command in a service
+  restart   Replace the tasks of a service
+  rollback  Return to the previous release
+  down      Remove the services, and keep their volumes`,
+		Args: cli.NoArgs,
+		RunE: command.ShowHelp(docker.Err()),
 	}
 	flags := group.PersistentFlags()
 	flags.StringArrayVarP(&o.Files, "file", "f", nil, "Compose files (default: compose.yaml or another usual name, and its override, here or in a parent directory)")
@@ -64,6 +74,7 @@ func newCompose(docker *command.DockerCli, version string) *cobra.Command {
 		newComposePS(docker, project), newComposeTop(docker, project), newComposeLogs(docker, project, file),
 		newComposeConfig(docker, project), newComposeList(docker), newComposeVersion(docker, file, version),
 	)
+	completeFromProject(group, docker, &o)
 	return group
 }
 

@@ -63,9 +63,14 @@ func selectActive(ctx context.Context, docker command.Cli, source *compose.Sourc
 
 // loadQuietly loads a project without the warnings, which are about deploying it.
 func loadQuietly(ctx context.Context, source *compose.Source, services ...string) (*compose.Project, error) {
-	defer logrus.SetLevel(logrus.GetLevel())
-	logrus.SetLevel(logrus.ErrorLevel)
+	defer muteWarnings()()
 	return source.Load(ctx, services)
+}
+
+func muteWarnings() (restore func()) {
+	level := logrus.GetLevel()
+	logrus.SetLevel(logrus.ErrorLevel)
+	return func() { logrus.SetLevel(level) }
 }
 
 // stopTimeout is the flag --timeout of the commands that stop tasks.

@@ -105,6 +105,9 @@ options, image and command of 'satl service create' instead; nothing is created.
 	return cmd
 }
 
+// NamesService reports whether the arguments of `health explain` name a service, and not an image.
+func NamesService(cmd *cobra.Command, args []string) bool { return existingService(cmd, args) != "" }
+
 // existingService returns the name of the service in the command line, or "" if the
 // command line describes a new service, with flags or with a command after the image.
 func existingService(cmd *cobra.Command, args []string) string {
