@@ -33,6 +33,7 @@ const (
 	NoMatchingManifest               // a manifest list has no image for a node
 	ContainerStopped                 // a task waits for a start, because a client has stopped its container
 	OtherDigest                      // a node cannot get a pinned image, but has another one under its name
+	Withdrawn                        // a task runs, but gets no traffic; why follows
 
 	// Of SwarmKit.
 
@@ -70,6 +71,7 @@ var table = [...]struct {
 	NoMatchingManifest: {"no matching manifest", strings.Contains},
 	ContainerStopped:   {"withdrawn: its container was stopped", strings.HasPrefix},
 	OtherDigest:        {"the digest differs: ", strings.Contains},
+	Withdrawn:          {"withdrawn: ", strings.HasPrefix},
 
 	SequenceConflict:    {"update out of sequence", strings.Contains},
 	FingerprintMismatch: {"remote CA does not match fingerprint", strings.Contains},

@@ -30,7 +30,7 @@ var intended = []intention{
 	{"a container becomes unhealthy", "leaves it running", "takes it out of traffic, and replaces it", specification, nil},
 	{"a container starts again, after `stop`, `restart` or a crash", "keeps its files", "creates a new one, so only volumes and bind mounts keep their files", specification, newContainer},
 	{"`logs` after `stop`", "prints the earlier output", "warns that it is gone, because `stop` scales to 0", release, nil},
-	{"`ps` without options", "lists the running containers", "lists the tasks and their history, as `stack ps` does", release, nil},
+	{"`ps` without options", "lists the running containers", "also lists earlier tasks, and in a pipe has the columns of `stack ps`", release, nil},
 	{"a service without `restart` crashes, or a server without it exits", "leaves it stopped", "restarts it, unless you write `restart: \"no\"`", release, restartsByDefault},
 	{"a service has completed, and is unchanged", "runs it again with each `up`, `start`, `restart`, or `run` of a client", "runs it again only on request, as with `restart SERVICE`, or if it is a migration and `up` creates a dependency", release, completesOnce},
 	{"a service without data is updated", "stops the old container first", "usually starts the new one first, with the [preset](health/preset.md)", noLoss, nil},

@@ -16,7 +16,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"satld/cmd/satl/compose"
+	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/lifecycle"
+	"satld/cmd/satl/internal/taskview"
 )
 
 // composePS is one run of `satl compose ps`.
@@ -31,7 +33,7 @@ func newComposePS(docker command.Cli, project inProject) *cobra.Command {
 	ps := &composePS{docker: docker}
 	cmd := &cobra.Command{Use: "ps [OPTIONS] [SERVICE...]", Short: "List the tasks of the project", RunE: project(ps.run)}
 	cmd.Flags().BoolVarP(&ps.all, "all", "a", false, "List each replica and each stopped service, without earlier tasks")
-	cmd.Flags().BoolVar(&ps.noTrunc, "no-trunc", false, "Do not truncate output")
+	cmd.Flags().BoolVar(&ps.noTrunc, "no-trunc", false, "List all tasks, and do not truncate output")
 	cmd.Flags().BoolVarP(&ps.quiet, "quiet", "q", false, "Only display task IDs; with SERVICE, --all or --status, container IDs")
 	cmd.Flags().BoolVar(&ps.services, "services", false, "Only display the names of the services")
 	cmd.Flags().Func("status", "List the replicas in a `state`: created, running or exited", ps.addState)
@@ -60,6 +62,9 @@ func (ps *composePS) run(cmd *cobra.Command, source *compose.Source, names []str
 	if err != nil {
 		return err
 	}
+	if !ps.quiet && !ps.services && !ps.noTrunc && taskview.ShowsTable(ps.docker) {
+		return ps.showTable(ctx, selected)
+	}
 	filtered := len(names) > 0 || len(ps.states) > 0
 	if !filtered && !ps.all && !ps.services { // scripts expect the history and the IDs of tasks here
 		tasks, err := selected.Tasks(ctx)
@@ -82,6 +87,25 @@ func (ps *composePS) run(cmd *cobra.Command, source *compose.Source, names []str
 		return ps.printTasks(ctx, replicas)
 	}
 	return nil
+}
+
+// showTable prints the table for people. With --all or --status it has no earlier tasks.
+func (ps *composePS) showTable(ctx context.Context, selected lifecycle.Project) error {
+	services, err := selected.Services(ctx)
+	if err != nil {
+		return err
+	}
+	view, err := taskview.Read(ctx, ps.docker.Client(), services, deploy.Key)
+	if err != nil {
+		return err
+	}
+	if ps.all || len(ps.states) > 0 {
+		view.Past = nil
+	}
+	if len(ps.states) > 0 {
+		view.Present = slices.DeleteFunc(view.Present, ps.hides)
+	}
+	return view.PrintTable(ps.docker.Out())
 }
 
 func (ps *composePS) hides(t lifecycle.Task) bool {

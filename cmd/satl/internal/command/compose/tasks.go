@@ -24,6 +24,7 @@ import (
 	"satld/cmd/satl/internal/cmdtree"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/deployment"
+	"satld/cmd/satl/internal/taskview"
 	"satld/internal/model/facts"
 	"satld/internal/util/escape"
 )
@@ -57,10 +58,20 @@ func newComposeLogs(docker command.Cli, project inProject, file *pflag.Flag) *co
 				fmt.Fprintf(docker.Err(), "WARNING: %s is stopped, so its tasks and their logs are gone\n", escape.Line(s.Spec.Name))
 			}
 		}
+		var marked *taskview.Logs
+		if !*raw && taskview.ShowsLogs(docker) {
+			if marked, err = taskview.NewLogs(cmd, docker, services, deploy.Key); err != nil {
+				return err
+			}
+		}
 		group, ctx := errgroup.WithContext(cmd.Context())
 		cmd.SetContext(ctx)
 		for _, s := range services {
 			if driver := s.Spec.TaskTemplate.LogDriver; len(args) == 0 && driver != nil && driver.Name == "none" {
+				continue
+			}
+			if marked != nil && !s.Spec.TaskTemplate.ContainerSpec.TTY {
+				group.Go(func() error { return marked.Copy(ctx, s) })
 				continue
 			}
 			logs, flags := newLogs(aligned), []string{"no-task-ids=true"}

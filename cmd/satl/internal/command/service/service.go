@@ -26,6 +26,7 @@ func AddCommands(root *cobra.Command, docker *command.DockerCli) {
 
 	showPortAddresses(cmdtree.Find(root, "service ls"), docker)
 	showPortAddresses(cmdtree.Find(root, "stack services"), docker)
+	showPresentFirst(root, docker)
 
 	// The order matters: each of these wraps RunE, so the last one runs first.
 	converge.AddWaitTimeout(root, docker)

@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package taskview
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/docker/cli/cli/command"
+	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/docker/docker/pkg/stdcopy"
+	"github.com/mattn/go-runewidth"
+	"github.com/spf13/cobra"
+
+	"satld/cmd/satl/internal/cmdtree"
+	"satld/cmd/satl/internal/lifecycle"
+	"satld/cmd/satl/internal/output"
+	"satld/internal/host/display"
+)
+
+const (
+	// recentCrash is how long --tail shows a crashed task whose successor runs.
+	recentCrash = 10 * time.Minute
+	// markID is how many characters of an ID a prefix has, which is enough for `service logs ID`.
+	markID = 6
+)
+
+// ShowsLogs reports whether logs are for a person. Tasks write to both streams.
+func ShowsLogs(docker command.Cli) bool {
+	return docker.Out().IsTerminal() && docker.Err().IsTerminal()
+}
+
+// Logs prints the output of services. The prefix of a task that has ended says so, as in "web.1 (failed 3fk2a9) | ".
+type Logs struct {
+	docker  command.Cli
+	view    View
+	options container.LogsOptions
+
+	mu       sync.Mutex
+	prefixes map[string]string // by task; "" if its lines are left out
+	width    int               // of the prefixes of present tasks
+}
+
+// NewLogs reads the flags of `service logs` from a command. With --tail, which counts the lines of each task, it
+// leaves out the past, except for a recent crash and unless --since asks for it.
+func NewLogs(cmd *cobra.Command, docker command.Cli, services []swarm.Service, name Namer) (*Logs, error) {
+	view, err := Read(cmd.Context(), docker.Client(), services, name)
+	if err != nil {
+		return nil, err
+	}
+	l := &Logs{docker: docker, view: view, prefixes: map[string]string{}, options: container.LogsOptions{
+		ShowStdout: true, ShowStderr: true, Details: true, Follow: cmdtree.IsSet(cmd, "follow"), Timestamps: cmdtree.IsSet(cmd, "timestamps"),
+		Since: cmd.Flag("since").Value.String(), Tail: cmd.Flag("tail").Value.String(),
+	}}
+	for _, t := range view.Present {
+		l.width = max(l.width, runewidth.StringWidth(l.source(t)))
+	}
+	for _, t := range view.Present {
+		l.prefixes[t.ID] = l.prefix(t)
+	}
+	tail, err := strconv.Atoi(l.options.Tail)
+	onlyPresent := err == nil && tail >= 0 && l.options.Since == "" // anything but a number means all lines
+	hidden := 0
+	for _, t := range view.Past {
+		if onlyPresent && !view.justCrashed(t) {
+			l.prefixes[t.ID] = ""
+			hidden++
+			continue
+		}
+		l.prefixes[t.ID] = l.prefix(t)
+	}
+	if hidden > 0 && tail > 0 {
+		fmt.Fprintf(docker.Err(), "Not shown with --tail: %s. Add --since 24h to include them.\n", output.Plural(hidden, "earlier task"))
+	}
+	return l, nil
+}
+
+// justCrashed reports whether a past task is the last one that has ended in its slot, was not told to, and still matters.
+func (v View) justCrashed(t lifecycle.Task) bool {
+	inSlot := func(other lifecycle.Task) bool {
+		return other.ServiceID == t.ServiceID && other.Replica() == t.Replica()
+	}
+	isLast := v.Past[slices.IndexFunc(v.Past, inSlot)].ID == t.ID
+	hasResult := slices.ContainsFunc(v.Present, func(next lifecycle.Task) bool { return inSlot(next) && hasEnded(next) })
+	if !isLast || hasResult || !endedByItself(t) {
+		return false
+	}
+	recovered := slices.ContainsFunc(v.Present, func(next lifecycle.Task) bool { return inSlot(next) && next.Status.State == swarm.TaskStateRunning })
+	return !recovered || v.now.Sub(t.Status.Timestamp) < recentCrash
+}
+
+// source returns the slot of a task, and in a cluster its node.
+func (l *Logs) source(t lifecycle.Task) string {
+	if len(l.view.nodes) <= 1 {
+		return l.view.slot(t)
+	}
+	return l.view.slot(t) + "@" + output.Printable(l.view.node(t))
+}
+
+func (l *Logs) prefix(t lifecycle.Task) string {
+	text, tone := l.source(t), display.Plain
+	if hasEnded(t) || isStopping(t) {
+		text, tone = fmt.Sprintf("%s (%s %.*s)", text, state(t), markID, t.ID), display.Faint
+	}
+	return display.Of(l.docker.Out()).Paint(tone, runewidth.FillRight(text, l.width)) + " | "
+}
+
+// Copy prints the output of one of the services, whose tasks have no terminal. It can run for several at a time.
+func (l *Logs) Copy(ctx context.Context, s swarm.Service) error {
+	body, err := l.docker.Client().ServiceLogs(ctx, s.ID, l.options)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	to := func(out io.Writer) io.Writer {
+		return lineWriter(func(line []byte) error { return l.print(ctx, out, s, line) })
+	}
+	_, err = stdcopy.StdCopy(to(l.docker.Out()), to(l.docker.Err()), body)
+	return err
+}
+
+// lineWriter gets one line with each write, as stdcopy passes on the daemon's frames.
+type lineWriter func(line []byte) error
+
+func (w lineWriter) Write(line []byte) (int, error) { return len(line), w(line) }
+
+// print prints a line of the form [TIME] DETAILS TEXT.
+func (l *Logs) print(ctx context.Context, out io.Writer, s swarm.Service, line []byte) error {
+	var stamp []byte
+	if l.options.Timestamps {
+		end := bytes.IndexByte(line, ' ') + 1
+		stamp, line = line[:end], line[end:]
+	}
+	details, text, _ := bytes.Cut(line, []byte(" "))
+	attributes, err := url.ParseQuery(strings.ReplaceAll(string(details), ",", "&"))
+	if err != nil {
+		return fmt.Errorf("read the task of a log line: %w", err)
+	}
+	id := attributes.Get("com.docker.swarm.task.id")
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, known := l.prefixes[id]; !known { // it has started since
+		t, _, err := l.docker.Client().TaskInspectWithRaw(ctx, id)
+		if err != nil {
+			return err
+		}
+		l.prefixes[id] = runewidth.FillRight(l.source(lifecycle.Task{Task: t, Service: s}), l.width) + " | "
+	}
+	if l.prefixes[id] == "" {
+		return nil
+	}
+	_, err = fmt.Fprintf(out, "%s%s%s", stamp, l.prefixes[id], text)
+	return err
+}
