@@ -51,6 +51,7 @@ func TestLinesOfSyntaxErrors(t *testing.T) {
 		"name: a\n" + web + "  user: a #!\n    init: true\n":        "with 4 spaces instead of 2",
 		web + "    user:\u00a0a #!\n    init: true\n":               "no-break space",
 		"services:\n  web:\n    image:\u00a0a #!\n    init: true\n": "no-break space",
+		web + "    user: \x01 #!\n":                                 "control characters",
 		web + "    user:a #!\n":                                     "neither a key nor an item",
 		web + "    command: echo a: b #!\n":                         "put the value in quotes",
 		web + "    command: \"a\" b #!\n":                           "put the whole value in quotes",
@@ -88,6 +89,7 @@ func TestLinesOfLoadErrors(t *testing.T) {
 		{files{base: web + "db: #!\n  image: db\n"}, "indent it under services"},
 		{files{base: web + "    environment: #!\n    user: a\n"}, "indent the lines that belong to it"},
 		{files{base: web + "\u00a0   user: a #!\n"}, "no-break space"},
+		{files{base: web + "    environment:\n      - A: b #!\n"}, "without the dash"},
 		{files{base: web + "volume: {} #!\n"}, "did you mean volumes?"},
 		{files{base: web + "    ports: 80 #!\n"}, "services.web.ports must be"},
 		{files{base: web + "    ports:\n      - 80\n      - [81] #!\n"}, "services.web.ports"},
@@ -161,6 +163,7 @@ func TestLinesOfRefusals(t *testing.T) {
 		{files{base: web + "    ports: ['81:80']\n", override: web + "    ports: ['82:80']\n"}, "services.web.ports: too many"},
 		{files{base: web + "    logging:\n      driver: pigeon #!\n"}, "services.web.logging: logger: no log driver named 'pigeon'"},
 		{files{base: "services:\n  web: #!\n    image: app\n    mem_limit: 1k\n    deploy: {replicas: 1}\n"}, "services.web.deploy.resources: too little memory"},
+		{files{base: web + "    secrets: [s]\nsecrets:\n  s:\n    file: /none/s #!\n"}, "open /none/s: no such file or directory"},
 		{files{base: web}, "label traefik.http.services.web.port is odd"},
 		{files{base: web}, "web has failed\nservices.web.image: its last words"},
 	} {

@@ -21,6 +21,8 @@ type Subject struct {
 	File    string   // the file that was being validated
 	// Interpolating is set if the message is about the variables of one file, before the files are merged.
 	Interpolating bool
+	// Mapping is set if a list of texts has a mapping as an item.
+	Mapping bool
 	// Text is the message without the lead-ins that a line number makes needless.
 	Text string
 }
@@ -90,6 +92,7 @@ func SubjectOf(message string) (s Subject, found bool) {
 	}
 	s.Labels = parts.label.FindAllString(s.Text, -1)
 	s.Interpolating = strings.Contains(s.Text, "error while interpolating ") || strings.Contains(s.Text, "invalid interpolation format ")
+	s.Mapping = strings.HasSuffix(s.Text, "]: unexpected type map[string]interface {}")
 	for _, f := range subjectForms() {
 		at := f.FindStringSubmatchIndex(s.Text)
 		if at == nil {
@@ -165,6 +168,14 @@ var yamlError = sync.OnceValue(func() *regexp.Regexp {
 var countedFromZero = []string{
 	"did not find expected key", "did not find expected '-'", "did not find expected ','", "did not find expected <", "did not find expected node",
 	"found duplicate %", "found incompatible YAML", "found undefined tag handle",
+}
+
+// ByteOfYAML returns the offset of the byte that go.yaml.in/yaml/v4 has refused, such as a control character, and why.
+func ByteOfYAML(message string) (offset int, why string, found bool) {
+	rest, found := strings.CutPrefix(message, "yaml: offset ")
+	digits, why, _ := strings.Cut(rest, ": ")
+	offset, err := strconv.Atoi(digits)
+	return offset, why, found && err == nil
 }
 
 // OfYAML reads an error of go.yaml.in/yaml/v4, which does not export its types.

@@ -34,8 +34,11 @@ func isService(keys []node) bool {
 	return slices.ContainsFunc(keys, func(n node) bool { return slices.Contains([]string{"image", "build", "extends"}, n.name()) })
 }
 
-// advice returns the end of a message about an unknown key, or "". below are the keys of its value.
+// advice returns the end of a message about an unknown or misplaced key, or "". below are the keys of its value.
 func (s search) advice(below []node) string {
+	if s.Mapping {
+		return ": write the item as '- NAME=value', or as 'NAME: value' without the dash"
+	}
 	if !s.Unknown {
 		return ""
 	}

@@ -3,6 +3,7 @@
 package fileline
 
 import (
+	"bytes"
 	"fmt"
 	"regexp"
 	"slices"
@@ -20,6 +21,9 @@ func (f *Files) syntaxError() string {
 	for _, one := range f.read {
 		if one.err == nil {
 			continue
+		}
+		if offset, why, ok := reason.ByteOfYAML(one.err.Error()); ok && offset <= len(one.text) {
+			return one.at(1+bytes.Count(one.text[:offset], []byte("\n"))) + ": " + why
 		}
 		e, ok := reason.OfYAML(one.err.Error())
 		if !ok {
