@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
+	"os/exec"
 	"strings"
 	"sync"
 	"testing"
@@ -18,6 +20,7 @@ import (
 	"satld/cmd/satl/internal/daemontest"
 	"satld/internal/model/crontab"
 	"satld/internal/model/reason"
+	"satld/test/terminal"
 )
 
 // scene is what a daemon says about the service web in one poll.
@@ -25,8 +28,9 @@ type scene struct {
 	update  *swarm.UpdateStatus
 	tasks   []swarm.Task
 	problem *satl.Problem // it is down with that
-	run     uint64        // makes it a cron job
-	refusal int           // the status of the response
+	step    *satl.Step
+	run     uint64 // makes it a cron job
+	refusal int    // the status of the response
 }
 
 func (s scene) service() swarm.Service {
@@ -66,7 +70,10 @@ func play(t *testing.T, diagnoses bool, scenes ...scene) *daemontest.Daemon {
 		case path == "/tasks":
 			_ = reply.Encode(now.tasks)
 		case path == "/satl/v1/status" && diagnoses:
-			d := satl.Diagnosis{ID: "s1", Name: "web", State: satl.Healthy, Problem: now.problem}
+			d := satl.Diagnosis{ID: "s1", Name: "web", State: satl.Healthy, Problem: now.problem, Step: now.step, Desired: 1}
+			if now.step != nil {
+				d.Rollout = &satl.Rollout{State: now.update.State, Message: now.update.Message}
+			}
 			if now.problem != nil {
 				d.State = satl.Down
 			}
@@ -135,5 +142,42 @@ func TestServiceCommandsWait(t *testing.T) {
 				t.Errorf("%s, with diagnoses %t: exit %d\n%s%s", name, diagnoses, code, stdout, stderr)
 			}
 		}
+	}
+}
+
+func TestServiceCommandsShowTheirSteps(t *testing.T) {
+	t.Parallel()
+	now := daemontest.Now
+	updating := scene{
+		update: &swarm.UpdateStatus{State: swarm.UpdateStateUpdating, Message: "update in progress"},
+		step:   &satl.Step{Kind: satl.StepWatch, Task: "web.1", Tasks: 1, Since: now.Add(-9 * time.Second), Until: now.Add(time.Hour - 9*time.Second)},
+	}
+	crashing := updating
+	crashing.problem = &satl.Problem{Kind: satl.Exits, Cause: "crashes with exit code 3", LastWords: "no \x1b[2Jkey", Console: []string{"no \x1b[2Jkey"}}
+	paused := scene{update: &swarm.UpdateStatus{State: swarm.UpdateStatePaused, Message: "update paused"}, problem: crashing.problem}
+	args := strings.Fields("service update --no-resolve-image --force web")
+	onTerminal := func(scenes ...scene) *terminal.Terminal {
+		screen := terminal.Open(t, 80, 24)
+		screen.Start(exec.Command(os.Args[0], args...), "SATL_TEST_MAIN=1", "HOME="+t.TempDir(), connection.EnvHost+"="+play(t, true, scenes...).Socket)
+		return screen
+	}
+	const report = "service web is down:\n  cause: crashes with exit code 3\n  log:   no \\x1b[2Jkey\n"
+
+	screen := onTerminal(scene{}, crashing)
+	screen.Await(`^web  updating  0/1 serving, 0 new; web.1 running, watching \d+ s of 1 h\n  cause: crashes with exit code 3\n  log:   no \\x1b\[2Jkey\n`)
+	screen.Interrupt()
+	want := "web\nweb  updating  0/1 serving, 0 new\n" + report + "The operation continues in the background. See: satl status web\n"
+	if got, code := screen.Wait(); code != 130 || got != want {
+		t.Errorf("after Ctrl-C: exit %d\n%s", code, got)
+	}
+
+	want = "web\nweb  failed    update paused\n" + report + "service web: update paused\n"
+	if got, code := onTerminal(scene{}, crashing, paused).Wait(); code != 1 || got != want {
+		t.Errorf("after a failure: exit %d\n%s", code, got)
+	}
+
+	want = "web\nweb: update in progress; 0/1 tasks serving, 0 new\nweb: web.1 running, watching for 1 h\nweb: failed: update paused\n"
+	if got, _, _ := runSatl(t, []string{connection.EnvHost + "=" + play(t, true, scene{}, updating, updating, paused).Socket}, args...); got != want {
+		t.Errorf("in a pipe:\n%s", got)
 	}
 }

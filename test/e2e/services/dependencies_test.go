@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 
 	"satld/test/e2e/internal/harness"
@@ -40,8 +42,12 @@ func TestServiceOutlastsItsMigration(t *testing.T) {
 	harness.WriteFile(t, filepath.Join(p.data, "runs"), "")
 	up := func(version, then string) string { return p.up(fmt.Sprintf(behindSchema, version, p.data, then)) }
 
-	p.ExpectSatl(0, "", up("1", "exec /app"))
-	p.ExpectSatl(0, "", up("2", "exec /app"))
+	for _, version := range []string{"1", "2"} {
+		out, code := p.Satl(strings.Fields(up(version, "exec /app"))...)
+		if code != 0 || regexp.MustCompile(`shop_web (had a failure|is down|is degraded)`).MatchString(out) {
+			t.Fatalf("version %s: exit %d, or an excused crash counts as a failure:\n%s", version, code, out)
+		}
+	}
 	expectVersion(p.Daemon, "2", "shop_web")
 
 	// A release that also fails on the new schema is rolled back.

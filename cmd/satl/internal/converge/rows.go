@@ -12,6 +12,7 @@ import (
 	"satld/api/satl"
 	"satld/cmd/satl/internal/output"
 	"satld/internal/host/display"
+	"satld/internal/model/progress"
 	"satld/internal/model/rolloutstate"
 )
 
@@ -34,6 +35,9 @@ func pendingRow(d *satl.Diagnosis) display.Row {
 		row.State, row.Text = "running", ""
 	}
 	if !d.Rollout.Active() {
+		if progress.HasOwnProblem(*d) && !d.Problem.Tentative {
+			row.State, row.Tone = string(d.State), display.Warning
+		}
 		return row
 	}
 	updated := min(d.Rollout.Updated, d.Desired)
