@@ -32,13 +32,14 @@ func (s *server) command(argv []string, limit time.Duration, stdio [3]*os.File, 
 	// creates afterwards. The kernel sends the signal when the forking thread ends, but
 	// the shim's threads only end with the process.
 	sys := syscall.SysProcAttr{Setsid: commandSetsid, Pdeathsig: syscall.SIGKILL}
+	lowered := priority.Lowered(argv) // it may begin with another program, which may be what is missing
 	var status <-chan syscall.WaitStatus
 	pid, released, err := umask.Start(target, sys, func(sys *syscall.SysProcAttr) (pid int, err error) {
-		pid, status, err = s.reaper.start(priority.Lowered(argv), files, sys)
+		pid, status, err = s.reaper.start(lowered, files, sys)
 		return pid, err
 	})
 	if err != nil {
-		return fmt.Errorf("run %s: %w", strings.Join(argv, " "), err)
+		return fmt.Errorf("run %s: %w", strings.Join(lowered, " "), err)
 	}
 	// The bundles of earlier releases have no score, so their execs get that of the runtime.
 	if err := oom.Expose(pid); err != nil {
