@@ -88,7 +88,7 @@ func (s *state) chooseIPv6(n Network, wanted netip.Addr, taken map[netip.Addr]bo
 	case wanted.IsValid() && !n.Subnet6.Contains(wanted):
 		return netip.Prefix{}, fmt.Errorf("network %s: Invalid address %s: It does not belong to any of this network's subnets: %w", n.Name, wanted, errdefs.ErrInvalidArgument)
 	case wanted.IsValid() && (taken[wanted] || wanted == gateway):
-		return netip.Prefix{}, fmt.Errorf("network %s: address %s: Address already in use: %w", n.Name, wanted, errdefs.ErrConflict)
+		return netip.Prefix{}, s.inUse(n, wanted.String(), wanted)
 	case wanted.IsValid():
 		return netip.PrefixFrom(wanted, n.Subnet6.Bits()), nil
 	case !n.Subnet6.IsValid():

@@ -84,8 +84,8 @@ func TestAddressesOnTheLANAreNotUsedTwice(t *testing.T) {
 	}
 	for want, p := range map[string]Place{
 		"192.0.2.9: Address already in use, by the printer": onLAN("192.0.2.9", ""),
-		"192.0.2.50: Address already in use":                onLAN("192.0.2.50", ""),
-		mac + ": Address already in use":                    onLAN("192.0.2.51", mac),
+		"192.0.2.50: Address already in use, by container":  onLAN("192.0.2.50", ""),
+		mac + ": Address already in use, by container":      onLAN("192.0.2.51", mac),
 	} {
 		if err := attach("second", p); !errdefs.IsConflict(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)

@@ -143,7 +143,7 @@ func (s *state) lease(containerID string, places []Place, now time.Time) (at []A
 			place.Addr6 = n.lanAddr6(addr)
 		}
 		if taken[place.Addr6] && place.Addr6.IsValid() && place.Owner.ServiceID != "" {
-			return nil, dyingPoll, inUse(n.Network, place.Addr6.String())
+			return nil, dyingPoll, s.inUse(n.Network, place.Addr6.String(), place.Addr6)
 		}
 		addr6, err := s.chooseIPv6(n.Network, place.Addr6, taken)
 		if err != nil {
@@ -220,16 +220,21 @@ func (s *state) choose(n networkRecord, containerID string, place Place, kept ne
 		wait = dyingPoll // a task gets the address of an ended one, possibly before this node has detached that
 	}
 	if taken[wanted] {
-		return netip.Addr{}, wait, inUse(n.Network, wanted.String())
+		return netip.Addr{}, wait, s.inUse(n.Network, wanted.String(), wanted)
 	}
-	if s.macHolder(n.ID, place.MAC).IsValid() {
-		return netip.Addr{}, wait, inUse(n.Network, place.MAC)
+	if held := s.macHolder(n.ID, place.MAC); held.IsValid() {
+		return netip.Addr{}, wait, s.inUse(n.Network, place.MAC, held)
 	}
 	return wanted, 0, nil
 }
 
-func inUse(n Network, addr string) error {
-	return fmt.Errorf("network %s: address %s: Address already in use: %w", n.Name, addr, errdefs.ErrConflict)
+// inUse returns the error for an IP or MAC address of the container that has the IP address held.
+func (s *state) inUse(n Network, addr string, held netip.Addr) error {
+	by := ""
+	if id, _, known := s.holder(held); known {
+		by = fmt.Sprintf(", by container %.12s", id)
+	}
+	return fmt.Errorf("network %s: address %s: Address already in use%s: %w", n.Name, addr, by, errdefs.ErrConflict)
 }
 
 const (

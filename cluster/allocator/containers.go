@@ -3,6 +3,7 @@
 package allocator
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
 	"satld/network"
+	"satld/orchestrator"
 	"satld/swarmspec"
 )
 
@@ -43,6 +45,26 @@ func AttachContainer(s *store.MemoryStore, nodeID string, in Attachment) (addr n
 func GrantAddress(s *store.MemoryStore, nodeID string, in Attachment) error {
 	_, err := attachContainer(s, nodeID, in, true)
 	return err
+}
+
+// holderOf names the task, container or node that has an address of a pool, or returns "".
+func holderOf(tx store.ReadTx, pool *addressPool, addr netip.Addr) string {
+	if tasks := pool.holders[addr]; len(tasks) > 0 {
+		return "task " + orchestrator.Name(tasks[0])
+	}
+	for node := range storepeek.EachNode(tx) {
+		for _, at := range node.Attachments {
+			p, has := swarmspec.AttachmentAddr(at)
+			if !has || p.Addr() != addr || at.Network == nil || at.Network.ID != pool.networkID {
+				continue
+			}
+			if len(at.Aliases) == 0 {
+				return "node " + swarmspec.NodeName(node)
+			}
+			return fmt.Sprintf("container %.12s on node %s", at.Aliases[0], swarmspec.NodeName(node))
+		}
+	}
+	return ""
 }
 
 func attachContainer(s *store.MemoryStore, nodeID string, in Attachment, granted bool) (addr netip.Addr, err error) {
@@ -87,6 +109,9 @@ func attachContainer(s *store.MemoryStore, nodeID string, in Attachment, granted
 			}
 			if c := pool.claims[in.Address]; c.VIP {
 				return status.Errorf(codes.FailedPrecondition, "address %s in network %s is the virtual IP of service %s", in.Address, name, c.ServiceID)
+			}
+			if holder := holderOf(tx, pool, in.Address); holder != "" {
+				return status.Errorf(codes.FailedPrecondition, "address %s in network %s is in use by %s", in.Address, name, holder)
 			}
 			if !pool.free(in.Address) {
 				return status.Errorf(codes.FailedPrecondition, "address %s is in use, or not one for a container in network %s (%s)", in.Address, name, subnet)
