@@ -48,7 +48,7 @@ func (rep *reporter) evidence(c *Container, rec Record) healthcheck.Evidence {
 	if e.Failing() && rec.State.Live() && !stopped && rep.gone(rec) {
 		e = healthcheck.NoEvidence() // the probe has met a process that died, whose exit follows
 	}
-	e.Defect, e.Volumes = rec.Defect, rec.Space
+	e.Defect, e.Volumes, e.Unwritable = rec.Defect, rec.Space, rec.Unwritable
 	if e.Failing() {
 		e.Listening, e.ProbeDefect = rep.listening(c, rec), rep.probeDefect(c, rec, h)
 		if e.Volumes == nil {

@@ -60,7 +60,8 @@ func (rep *reporter) examineCrash(c *Container, exit jail.Exit) {
 			space = append(space, disk)
 		}
 	}
-	c.change(func(r *Record) { r.Defect, r.Space = d, space })
+	unwritable := rep.unwritable(c, rec)
+	c.change(func(r *Record) { r.Defect, r.Space, r.Unwritable = d, space, unwritable })
 }
 
 func writtenVolumes(rec Record) (names []string) {

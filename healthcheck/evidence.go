@@ -13,6 +13,7 @@ import (
 	"satld/internal/host/program"
 	"satld/internal/model/condition"
 	"satld/internal/model/diskspace"
+	"satld/internal/model/mountowner"
 )
 
 // Limits of the record of a failed deploy.
@@ -60,6 +61,8 @@ type Evidence struct {
 	Stall condition.Stall `json:"stall,omitzero"`
 	// Volumes has the space of the volumes that the task may write to, when it failed.
 	Volumes []diskspace.Disk `json:"volumes,omitempty"`
+	// Unwritable has the directories that a task which has crashed could not write to.
+	Unwritable []mountowner.UnwritableMount `json:"unwritable,omitempty"`
 }
 
 // Listener is a TCP port that a task listens on.

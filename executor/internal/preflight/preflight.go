@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -55,7 +56,7 @@ func viewOf(spec jail.Spec) (view, error) {
 	for _, l := range layers {
 		target, err := v.mountPoint(l, spec.Mounts)
 		if err != nil {
-			return nil, fmt.Errorf("cannot mount at %s: %w", l.target, err)
+			return nil, fmt.Errorf("cannot mount %s: %w", strings.TrimSpace(l.name+" at "+l.target), err)
 		}
 		l.target = target
 		v = append(v, l)
@@ -68,6 +69,7 @@ func layerOf(m jail.Mount) (layer, error) {
 	if m.Type != "bind" || m.Source == "" {
 		return l, nil
 	}
+	l.name = m.Source
 	st, err := os.Stat(m.Source)
 	if err == nil {
 		l.mode, l.source = st.Mode(), m.Source
@@ -102,7 +104,7 @@ func (v view) mountPoint(l layer, all []jail.Mount) (string, error) {
 	case err != nil, covered.IsDir() == l.mode.IsDir():
 		return target, nil
 	case covered.IsDir():
-		return "", errors.New("it is a directory, but the source is a file")
+		return "", errors.New("the target is a directory, but the source is a file")
 	}
-	return "", errors.New("it is a file, but the source is a directory, or is missing")
+	return "", errors.New("the target is a file, but the source is missing or a directory: check its path")
 }

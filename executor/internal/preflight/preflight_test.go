@@ -48,8 +48,8 @@ func TestCheck(t *testing.T) {
 		"not executable":       {program: "/etc/conf", want: "not-executable"},
 		"no interpreter":       {program: "/script", want: "no-interpreter"},
 		"file as directory":    {program: "app", cwd: "/etc/conf", want: "working directory"},
-		"missing file":         {program: "app", mounts: mounts{bind("/conf", "/etc/conf")}, want: "it is a file"},
-		"file over directory":  {program: "app", mounts: mounts{bind("/data/tool", "/etc")}, want: "it is a directory"},
+		"missing file":         {program: "app", mounts: mounts{bind("/conf", "/etc/conf")}, want: "conf at /etc/conf: the target is a file"},
+		"file over directory":  {program: "app", mounts: mounts{bind("/data/tool", "/etc")}, want: "tool at /etc: the target is a directory"},
 		"source below a file":  {program: "app", mounts: mounts{bind("/data/tool/x", "/x")}, want: "cannot create"},
 		"in a read-only mount": {program: "app", mounts: mounts{readOnly, bind("/new", "/data/new")}, want: "read-only"},
 	} {

@@ -26,6 +26,7 @@ type layer struct {
 	target   string // without links
 	mode     fs.FileMode
 	source   string // on the host; "" for a secret, or a directory of unknown content
+	name     string // its source as requested, also if that is missing
 	data     []byte // of a secret
 	readOnly bool
 }

@@ -20,6 +20,7 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/diskspace"
 	"satld/internal/model/guess"
+	"satld/internal/model/mountowner"
 	"satld/internal/model/replica"
 	"satld/swarmspec"
 	"satld/traffic"
@@ -139,6 +140,8 @@ type Record struct {
 	Defect    *program.Defect  `json:",omitempty"` // why its command could not be executed
 	Space     []diskspace.Disk `json:",omitempty"` // of its volumes when it crashed; never changed in place
 
+	Unwritable []mountowner.UnwritableMount `json:",omitempty"` // likewise, of its mounts
+
 	Alone alone `json:",omitzero"` // how its node restarts a task while there is no leader
 
 	// SnapshotOf names the volumes of which a snapshot is being taken. The next daemon runs the
@@ -196,7 +199,7 @@ func (r *Record) EndRun() {
 	r.KeepsFailing, r.Pinned, r.Load, r.Overload = false, false, condition.Calm, condition.NoOverload
 	r.Signal, r.SignalAt, r.Closed, r.NoListener = 0, time.Time{}, nil, false
 	r.Sockets, r.FirstPass, r.Confirming = SocketsUnseen, time.Time{}, 0
-	r.Redirect, r.OOMKills, r.FileLimit, r.Defect, r.Space, r.Starved = 0, 0, 0, nil, nil, false
+	r.Redirect, r.OOMKills, r.FileLimit, r.Defect, r.Space, r.Unwritable, r.Starved = 0, 0, 0, nil, nil, nil, false
 }
 
 // StoppedForShutdown reports whether satld stops the run, or has stopped it, because the machine shuts down.
