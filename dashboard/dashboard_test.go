@@ -123,6 +123,17 @@ func TestOverview(t *testing.T) {
 	reads(t, newDaemon().page(t, "/", "", http.StatusOK), "No services", "satl service create")
 }
 
+func TestAdviceHasLinesOfYAML(t *testing.T) {
+	d := newDaemon(satl.Diagnosis{ID: "id", Name: "web", State: satl.Healthy, Notes: []satl.Note{
+		{Text: "no probe", Advice: "Add one in the Compose file: `services: {web: {healthcheck: {test: \"<b>\"}}}`. Then deploy."},
+	}})
+	d.answers["/services/id"] = swarm.Service{}
+	const want = `file:</p><pre><span>services:</span><span>  web:</span><span>    healthcheck:</span><span>      test: &#34;&lt;b&gt;&#34;</span></pre><p class="advice">Then deploy.`
+	if page := d.page(t, "/service?name=web", "", http.StatusOK); !strings.Contains(page, want) {
+		t.Errorf("no YAML in %s", page)
+	}
+}
+
 func TestWarningsAndNotes(t *testing.T) {
 	d := newDaemon(satl.Diagnosis{ID: "id", Name: "web", State: satl.Healthy, Notes: []satl.Note{
 		{Text: "its probe passes on a redirect to /?key=SECRET-key", Advice: "Run `satl health try web`."}, {Text: "a process was killed"},

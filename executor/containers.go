@@ -17,6 +17,7 @@ import (
 	"github.com/moby/sys/signal"
 
 	"satld/executor/internal/spec"
+	"satld/internal/model/remedy"
 	"satld/internal/util/fault"
 	"satld/internal/util/keylock"
 	"satld/internal/util/loop"
@@ -197,7 +198,8 @@ func checkStartable(r Record) error {
 }
 
 func errReplaced(r Record) error {
-	return fault.Conflict("container %s belongs to service %s, which starts its containers itself: replace them all with \"service update --force %s\"", r.Name, r.ServiceName, r.ServiceName)
+	return fault.Conflict("container %s belongs to service %s, which starts its containers itself: replace them all with %s",
+		r.Name, r.ServiceName, remedy.For(r.ServiceName, r.Config.Labels).Restart())
 }
 
 // Stop stops a container. grace and sig replace its own grace period and stop signal if they

@@ -4,7 +4,6 @@ package healthcheck
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -125,7 +124,7 @@ func (spec Spec) InheritHint(image *v1.HealthConfig) string {
 	if !runs(image) || spec.Inherits() {
 		return ""
 	}
-	return fmt.Sprintf("; its image has a HEALTHCHECK, which the container label %s=true (--health-inherit) lets it use", LabelInherit)
+	return "; its image has a HEALTHCHECK, which it can use"
 }
 
 // LongStart returns what a node reports of a STARTING task whose probe p, with its image's

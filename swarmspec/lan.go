@@ -2,7 +2,11 @@
 
 package swarmspec
 
-import "github.com/moby/swarmkit/v2/api"
+import (
+	"slices"
+
+	"github.com/moby/swarmkit/v2/api"
+)
 
 const (
 	// LANDriver is Docker's driver for networks whose containers are machines on a LAN.
@@ -18,3 +22,8 @@ func IsLAN(n *api.Network) bool {
 
 // ClusterAssigns reports whether the cluster assigns the addresses in a network, and not each node.
 func ClusterAssigns(n *api.Network) bool { return IsOverlay(n) || IsLAN(n) }
+
+// OnLAN reports whether a task has an address on a LAN. No filter stands in front of that, so it cannot be withdrawn there.
+func OnLAN(t *api.Task) bool {
+	return slices.ContainsFunc(t.Networks, func(at *api.NetworkAttachment) bool { return at.Network != nil && IsLAN(at.Network) })
+}

@@ -30,5 +30,6 @@ const (
 	AwaitsMembers   NoteKind = "awaits-members"   // its rollout stops no task until more of its members serve
 	LimitsIgnored   NoteKind = "limits-ignored"   // a node does not enforce its resource limits
 	HealthLabel     NoteKind = "health-label"     // a task does not answer the health label of its image, which may be no fault
+	NoAccess        NoteKind = "no-access"        // no task passes its probe, although the application answers, so nothing can be repaired through it
 	NodeAvoided     NoteKind = "node-avoided"     // its application is unhealthy on a node, and its traffic follows that
 )

@@ -2164,6 +2164,10 @@ components:
         unhealthy:
           type: boolean
           description: Unhealthy reports whether that was the verdict.
+        unwritable:
+          type: array
+          description: Unwritable has the directories that a task which has crashed could not write to.
+          items: {$ref: '#/components/schemas/UnwritableMount'}
         volumes:
           type: array
           description: Volumes has the space of the volumes that the task may write to, when it failed.
@@ -2553,8 +2557,9 @@ components:
         - `awaits-members`: its rollout stops no task until more of its members serve
         - `limits-ignored`: a node does not enforce its resource limits
         - `health-label`: a task does not answer the health label of its image, which may be no fault
+        - `no-access`: no task passes its probe, although the application answers, so nothing can be repaired through it
         - `node-avoided`: its application is unhealthy on a node, and its traffic follows that
-      enum: [no-probe, label, keys, required-missing, redirect, oom-kill, port-unused, port-shared, address-missing, runs-apart, clients-pinned, crashes, other-cause, awaits-members, limits-ignored, health-label, node-avoided]
+      enum: [no-probe, label, keys, required-missing, redirect, oom-kill, port-unused, port-shared, address-missing, runs-apart, clients-pinned, crashes, other-cause, awaits-members, limits-ignored, health-label, no-access, node-avoided]
     Notifications:
       type: object
       description: Notifications is the response of GET /satl/v1/notifications.
@@ -3653,6 +3658,24 @@ components:
           type: array
           description: Tasks selects tasks by name ("web.1"), by ID or by a prefix of it. Empty selects all.
           items: {type: string}
+    UnwritableMount:
+      type: object
+      description: UnwritableMount is a directory that a task has mounted for writing, and that belongs to another user.
+      required: [target, source, owner, user]
+      properties:
+        owner:
+          $ref: '#/components/schemas/UserAndGroup'
+        source:
+          type: string
+          description: on its node
+        target:
+          type: string
+          description: in the task
+        user:
+          $ref: '#/components/schemas/UserAndGroup'
+        volume:
+          type: string
+          description: '"" for a bind mount'
     UpdateState:
       type: string
       description: As in Docker's Engine API.
@@ -3705,6 +3728,17 @@ components:
           type: integer
           format: int64
         Size:
+          type: integer
+          format: int64
+    UserAndGroup:
+      type: object
+      description: UserAndGroup is a user and a group.
+      required: [uid, gid]
+      properties:
+        gid:
+          type: integer
+          format: int64
+        uid:
           type: integer
           format: int64
     Version:

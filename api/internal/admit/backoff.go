@@ -61,5 +61,5 @@ func backoffWarning(spec *swarm.ServiceSpec, attempts uint64, window time.Durati
 		return ""
 	}
 	return fmt.Sprintf("service %s: restart window %v is not longer than the %v that %d attempts take with %s: %s",
-		spec.Name, window, sum, attempts, orchestrator.LabelMaxDelay, windowAdvice)
+		spec.Name, window, sum, attempts, orchestrator.LabelMaxDelay, windowAdvice(spec))
 }

@@ -14,6 +14,7 @@ import (
 	"satld/internal/host/platform"
 	"satld/internal/model/advisory"
 	"satld/internal/model/preset"
+	"satld/internal/model/remedy"
 	"satld/jail"
 )
 
@@ -23,28 +24,31 @@ const jailAnnotation = "org.freebsd.jail."
 // probeHint returns what the warning about a missing probe continues with if the image names one, else "".
 func probeHint(spec *swarm.ServiceSpec, image v1.Config) string {
 	if hint := probeSpec(spec).InheritHint(image.Healthcheck); hint != "" {
-		return hint
+		return hint + how(spec, remedy.ProbeInherit.On())
 	}
-	flags := probeFlags(image.Labels[advisory.Label])
-	if flags == "" {
+	probe := labelProbe(image.Labels[advisory.Label])
+	if probe == nil {
 		return ""
 	}
 	if preset.In(spec.Labels) && probeSpec(spec).UsesImageCommand() {
-		return fmt.Sprintf("; its image's label %s feeds only the status and updates, and suggests %s for the traffic", advisory.Label, flags)
+		return fmt.Sprintf("; its image's label %s feeds only the status and updates, and suggests this probe for the traffic%s", advisory.Label, how(spec, probe...))
 	}
-	return fmt.Sprintf("; its image's label %s suggests %s", advisory.Label, flags)
+	return fmt.Sprintf("; its image's label %s suggests this probe%s", advisory.Label, how(spec, probe...))
 }
 
-// probeFlags returns the flags of `satl service create` for a value of advisory.Label, or "" if there are none.
-func probeFlags(value string) string {
+// labelProbe returns the probe for a value of advisory.Label, or nil if there is none.
+func labelProbe(value string) []remedy.Change {
 	check, ok := advisory.Parse(value)
+	port := remedy.ProbePort.To(fmt.Sprint(check.Port))
 	switch {
 	case !ok:
-		return ""
+		return nil
 	case check.Command != "":
-		return fmt.Sprintf("--health-cmd '%s'", check.Command)
+		return []remedy.Change{remedy.ProbeCommand.To(check.Command)}
+	case check.Scheme == "https":
+		return []remedy.Change{remedy.ProbeHTTPS.To(check.Path), port}
 	}
-	return fmt.Sprintf("--health-%s '%s' --health-port %d", check.Scheme, check.Path, check.Port)
+	return []remedy.Change{remedy.ProbeHTTP.To(check.Path), port}
 }
 
 // providedParams are the needs that every jail meets. It has its own System V IPC.

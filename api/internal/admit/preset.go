@@ -17,6 +17,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/facts"
 	"satld/internal/model/preset"
+	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 )
@@ -101,11 +102,11 @@ func (t presetTarget) apply() (warnings []string) {
 	}
 	if overlapped && !startsFirst(t.UpdateConfig) {
 		return []string{fmt.Sprintf("service %s: the preset changes its order to stop-first, because two of its tasks may now conflict: "+
-			"if they do not, set --update-order start-first again", t.Name)}
+			"if they do not, set start-first again%s", t.Name, how(t.ServiceSpec, startFirst))}
 	}
 	if beginsToOverlap {
 		return []string{fmt.Sprintf("service %s: the preset changes its order to start-first: "+
-			"if two of its tasks must never run at once, set --update-order stop-first", t.Name)}
+			"if two of its tasks must never run at once, set stop-first%s", t.Name, how(t.ServiceSpec, stopFirst))}
 	}
 	if complete && !t.hadPreset() {
 		return t.overruled()
@@ -195,17 +196,17 @@ func (t presetTarget) mayReplaceTasks() bool {
 
 // overruled warns of Docker's defaults in the spec. Clients fill these in, so the user may not have chosen them.
 func (t presetTarget) overruled() []string {
-	var flags []string
+	var changes []remedy.Change
 	if t.mayOverlap() && !startsFirst(t.UpdateConfig) {
-		flags = append(flags, "--update-order start-first")
+		changes = append(changes, startFirst)
 	}
 	if t.UpdateConfig.FailureAction == swarm.UpdateFailureActionPause {
-		flags = append(flags, "--update-failure-action rollback")
+		changes = append(changes, remedy.FailureAction.To(swarm.UpdateFailureActionRollback))
 	}
-	if len(flags) == 0 {
+	if len(changes) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("service %s keeps its own settings for updates: the preset would use %s", t.Name, strings.Join(flags, " "))}
+	return []string{fmt.Sprintf("service %s keeps its own settings for updates; to get those of the preset, set them%s", t.Name, how(t.ServiceSpec, changes...))}
 }
 
 // hasJobMode reports whether a service has numbered runs instead of rollouts, so that other settings apply. A

@@ -15,6 +15,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/facts"
 	"satld/internal/model/fixedaddr"
+	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -35,10 +36,10 @@ func specWarnings(spec *swarm.ServiceSpec, probe healthcheck.Policy) []string {
 	}
 	if probe.Probed {
 		if !facts.Filled(spec.Labels).Has(facts.UpdateMonitor) {
-			note(monitorWarning(spec.Name, "update", spec.UpdateConfig, probe.Settings))
+			note(monitorWarning(spec, "update", remedy.UpdateMonitor, spec.UpdateConfig, probe.Settings))
 		}
 		if !facts.Filled(spec.Labels).Has(facts.RollbackMonitor) {
-			note(monitorWarning(spec.Name, "rollback", spec.RollbackConfig, probe.Settings))
+			note(monitorWarning(spec, "rollback", remedy.RollbackMonitor, spec.RollbackConfig, probe.Settings))
 		}
 		note(startWarning(spec, probe.Settings))
 		note(graceWarning(spec))
@@ -66,8 +67,19 @@ func startWarning(spec *swarm.ServiceSpec, probe healthcheck.Settings) string {
 		return ""
 	}
 	return fmt.Sprintf("service %s: a task is replaced unless it passes within %v of its start, although Docker would allow %v: "+
-		"use --health-start-period %[3]v (healthcheck.start_period in a file), or --preset production", spec.Name, time.Duration(probe.Retries)*probe.StartInterval, healthcheck.Sustained(probe))
+		"give it that time%s", spec.Name, time.Duration(probe.Retries)*probe.StartInterval, healthcheck.Sustained(probe),
+		how(spec, remedy.StartPeriod.To(healthcheck.Sustained(probe).String())))
 }
+
+// how returns the end of a warning that asks for changes to a service. Warnings name no flag or key by themselves.
+func how(spec *swarm.ServiceSpec, changes ...remedy.Change) string {
+	return remedy.For(spec.Name, spec.Labels).How(changes...)
+}
+
+var (
+	startFirst = remedy.UpdateOrder.To(swarm.UpdateOrderStartFirst)
+	stopFirst  = remedy.UpdateOrder.To(swarm.UpdateOrderStopFirst)
+)
 
 // resourceWarning warns if a service reserves generic resources. Nodes offer none, so that the
 // scheduler never places its tasks.
@@ -135,7 +147,7 @@ func expectsHeader(spec *swarm.ServiceSpec) bool {
 // turn unhealthy: the update would complete, and its tasks would fail afterwards. A
 // task is monitored for max(Monitor, Delay). Without an update config there is no
 // warning, because the user did not choose the default of 5 s.
-func monitorWarning(service, kind string, c *swarm.UpdateConfig, probe healthcheck.Settings) string {
+func monitorWarning(spec *swarm.ServiceSpec, kind string, setting remedy.Setting, c *swarm.UpdateConfig, probe healthcheck.Settings) string {
 	if c == nil || probe.Action != healthcheck.Replace { // only replaced tasks can fail a rollout
 		return ""
 	}
@@ -148,8 +160,8 @@ func monitorWarning(service, kind string, c *swarm.UpdateConfig, probe healthche
 	}
 	return fmt.Sprintf("service %s: %s monitor %v is shorter than the %v that its probe needs to fail "+
 		"(start period %v + %d x interval %v): a bad %s may complete before its tasks turn unhealthy; "+
-		"use --%s-monitor %v or more (deploy.%s_config.monitor in a file)",
-		service, kind, monitor, needed, probe.StartPeriod, failures, probe.Interval, kind, kind, needed, kind)
+		"monitor for at least that long%s",
+		spec.Name, kind, monitor, needed, probe.StartPeriod, failures, probe.Interval, kind, how(spec, setting.To(needed.String())))
 }
 
 // windowWarning warns if failures leave the window of a restart budget before they
@@ -172,10 +184,13 @@ func windowWarning(spec *swarm.ServiceSpec) string {
 		return ""
 	}
 	return fmt.Sprintf("service %s: restart window %v is not longer than max attempts x delay (%d x %v): %s",
-		spec.Name, *p.Window, *p.MaxAttempts, delay, windowAdvice)
+		spec.Name, *p.Window, *p.MaxAttempts, delay, windowAdvice(spec))
 }
 
-const windowAdvice = "failures leave the window before they reach the limit, so restarts may never stop; use a longer --restart-window, or 0 to count all"
+func windowAdvice(spec *swarm.ServiceSpec) string {
+	return "failures leave the window before they reach the limit, so restarts may never stop; use a longer window, or count all failures" +
+		how(spec, remedy.RestartWindow.To("0s"))
+}
 
 // orderWarning warns if order start-first cannot work because both tasks need the
 // same port of the host. The old task is then stopped first.
@@ -194,7 +209,7 @@ func rebalanceWarning(spec *swarm.ServiceSpec) string {
 		return ""
 	}
 	return fmt.Sprintf("service %s has one replica and the update order stop-first, so %s does not move it; "+
-		"if two copies may run for a moment, use --update-order start-first", spec.Name, orchestrator.LabelRebalance)
+		"if two copies may run for a moment, start the new one first%s", spec.Name, orchestrator.LabelRebalance, how(spec, startFirst))
 }
 
 // singleReplicaWarnings warns if a profile suggests that a bad version cannot go live, but the default order stops
@@ -208,7 +223,7 @@ func singleReplicaWarnings(spec *swarm.ServiceSpec, profile healthcheck.Profile)
 	case traits.OfRequest(spec).Overlap != traits.Freely, canariesOf(spec.Labels).Count > 0:
 	default:
 		return []string{fmt.Sprintf("service %s has one replica and no update order: an update stops its task first, so a bad version takes it offline; "+
-			"use --update-order start-first, or order: start-first under deploy.update_config", spec.Name)}
+			"start the new task first%s", spec.Name, how(spec, startFirst))}
 	}
 	return nil
 }
@@ -220,7 +235,18 @@ func sharedVolumeWarning(spec *swarm.ServiceSpec) string {
 		return ""
 	}
 	return fmt.Sprintf("service %s: with order start-first, an update runs two tasks with %s at the same time, which damages most databases: "+
-		"use stop-first, or :ro if they only read it", spec.Name, dataName(data))
+		"mount it with :ro if they only read it, or stop the old task first%s", spec.Name, dataName(data), how(spec, stopFirstAlways(spec)...))
+}
+
+// stopFirstAlways returns the changes after which neither updates nor rollbacks overlap.
+func stopFirstAlways(spec *swarm.ServiceSpec) (changes []remedy.Change) {
+	if startsFirst(spec.UpdateConfig) {
+		changes = append(changes, stopFirst)
+	}
+	if startsFirst(spec.RollbackConfig) {
+		changes = append(changes, remedy.RollbackOrder.To(swarm.UpdateOrderStopFirst))
+	}
+	return changes
 }
 
 func dataName(data traits.Data) string {

@@ -68,7 +68,7 @@ func TestSpecWarnings(t *testing.T) {
 		{"start-first and a port to be chosen", service(none, `,"UpdateConfig":{"Order":"start-first"}`+hostPort("host", "0")), nil},
 		{"stop-first and a port of the host", service(none, `,"UpdateConfig":{"Order":"stop-first"}`+hostPort("host", "8080")), nil},
 
-		{"start-first and a volume", service(volume, `,"UpdateConfig":{"Order":"start-first"}`), []string{"two tasks with volume data at the same time", "use stop-first"}},
+		{"start-first and a volume", service(volume, `,"UpdateConfig":{"Order":"start-first"}`), []string{"two tasks with volume data at the same time", "--update-order stop-first"}},
 		{"stop-first and a volume", service(volume, `,"UpdateConfig":{"Order":"stop-first"}`), nil},
 
 		{"grace", grace(healthcheck, "61000000000"), []string{"stop grace period of 1m1s"}},

@@ -27,12 +27,12 @@ import (
 	"satld/internal/host/program"
 	"satld/internal/model/condition"
 	"satld/internal/model/diskspace"
+	"satld/internal/model/remedy"
 	"satld/internal/model/volumeapi"
-	"satld/swarmspec"
 	"satld/test/testutil"
 )
 
-// The commands of advice are pasted into a shell, and satld must accept what they ask for.
+// The commands of advice are pasted into a shell, and satld must accept what they ask for. TestAdviceCures has the YAML.
 func TestAdviceWorks(t *testing.T) {
 	testutil.Slow(t, "builds satl")
 	bin, err := testutil.Build("satld/cmd/satl")
@@ -64,7 +64,7 @@ func TestAdviceWorks(t *testing.T) {
 		n.Spec.Availability = api.NodeAvailabilityDrain
 		return store.UpdateNode(tx, n)
 	})
-	f.create(t, `{"Name":"shop_db","Labels":{"`+swarmspec.LabelStack+`":"shop"},"TaskTemplate":{"ContainerSpec":{"Image":"db:1"}}}`)
+	f.create(t, `{"Name":"db","TaskTemplate":{"ContainerSpec":{"Image":"db:1"}}}`)
 
 	runs := func(result string) []healthcheck.Run { return []healthcheck.Run{{Result: result, Count: 1}} }
 	starting := func(e healthcheck.Evidence) func(*api.Task) {
@@ -90,6 +90,15 @@ func TestAdviceWorks(t *testing.T) {
 	pending := func(task *api.Task) {
 		task.NodeID, task.Status = "", api.TaskStatus{State: api.TaskStatePending, Err: "no suitable node"}
 	}
+	help, err := exec.CommandContext(t.Context(), filepath.Join(bin, "satl"), "service", "update", "--help").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range remedy.Settings() {
+		if !strings.Contains(string(help), s.Flag()+" ") {
+			t.Errorf("satl service update has no flag %s", s.Flag())
+		}
+	}
 	const http = `"satl.health.http":"/"`
 	for i, c := range []struct {
 		labels, container, task string // parts of the spec
@@ -102,16 +111,16 @@ func TestAdviceWorks(t *testing.T) {
 		{labels: `"satl.ready.http":"/"`, arrange: refused(true), want: "--ready-start-limit"},
 		{container: `,"Healthcheck":{"Test":["CMD","curl"]}`, arrange: noCurl(false), want: "--health-tcp 80"},
 		{labels: http + `,"satl.ready.cmd":"curl"`, arrange: noCurl(true), want: "--ready-tcp 80"},
-		{labels: http + `,"satl.health.requires":"db"`, arrange: excused("db"), want: "status shop_db"},
+		{labels: http + `,"satl.health.requires":"db"`, arrange: excused("db"), want: "status db"},
 		{labels: http + `,"satl.health.requires":"cahce"`, arrange: excused("cahce"), want: "--health-requires ''"},
 		{labels: http + `,"satl.health.requires":"db,cahce"`, arrange: func(*api.Task) {}, want: "--health-requires db"},
 		{labels: `"satl.helth.http":"/"`, arrange: func(*api.Task) {}, want: "--health-tcp 80"},
 		{labels: http, task: `,"Placement":{"Constraints":["node.labels.disk==fast (ssd)"]}`, arrange: pending, want: "'disk=fast (ssd)'"},
 		{labels: http, task: `,"Placement":{"Constraints":["node.id==odd"]}`, arrange: pending, want: `'it'\''s $HOME; odd'`},
 	} {
-		name := fmt.Sprint("shop_web", i)
-		id, _ := f.create(t, fmt.Sprintf(`{"Name":%q,"Labels":{%q:"shop"},"EndpointSpec":{"Ports":[{"TargetPort":80,"PublishedPort":%d}]},
-			"TaskTemplate":{"ContainerSpec":{"Image":"web:1","Labels":{%s}%s}%s}}`, name, swarmspec.LabelStack, 8000+i, c.labels, c.container, c.task))
+		name := fmt.Sprint("web", i)
+		id, _ := f.create(t, fmt.Sprintf(`{"Name":%q,"EndpointSpec":{"Ports":[{"TargetPort":80,"PublishedPort":%d}]},
+			"TaskTemplate":{"ContainerSpec":{"Image":"web:1","Labels":{%s}%s}%s}}`, name, 8000+i, c.labels, c.container, c.task))
 		f.runTasks(t, id, 1)
 		f.cluster.update(t, func(tx store.Tx) error {
 			svc, task := store.GetService(tx, id), store.GetTask(tx, id[:20]+"1")
@@ -147,7 +156,7 @@ func TestAdviceWorks(t *testing.T) {
 			cmd := exec.CommandContext(t.Context(), "sh", "-c", line)
 			cmd.Env = []string{"HOME=" + t.TempDir(), "SATL_HOST=unix://" + socket, "PATH=" + bin + ":" + os.Getenv("PATH")}
 			// The status exits with 1 because the service is broken.
-			if out, err := cmd.CombinedOutput(); err != nil && !strings.Contains(string(out), "shop_db: ") {
+			if out, err := cmd.CombinedOutput(); err != nil && !strings.Contains(string(out), "db: ") {
 				t.Errorf("%s: %v\n%s", line, err, out)
 			}
 		}

@@ -27,7 +27,7 @@ func TestSingleReplicaIsAdvisedToStartFirst(t *testing.T) {
 	} {
 		_, warnings := f.create(t, fmt.Sprintf(`{"Name":"web%d","TaskTemplate":{"ContainerSpec":{"Image":"bb:1",`+
 			`"Labels":{"satl.health.http":"/","satl.health.http.port":"80","satl.health.profile":%q}%s}}%s}`, i, c.profile, c.container, c.service))
-		if strings.Contains(fmt.Sprint(warnings), "use --update-order start-first") != c.warned {
+		if strings.Contains(fmt.Sprint(warnings), "start the new task first") != c.warned {
 			t.Errorf("%+v: warnings %q", c, warnings)
 		}
 	}

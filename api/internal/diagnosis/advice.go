@@ -4,35 +4,46 @@ package diagnosis
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
-	"satld/swarmspec"
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/healthcheck"
+	"satld/internal/model/remedy"
 )
 
 // Advice has its commands in backticks. Each works when it is pasted into a shell, so it has no placeholder.
 
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
-// command returns a command of satl, quoted for a shell and in backticks.
-func command(args ...string) string {
-	words := []string{"satl"}
-	for _, arg := range args {
-		if !plainWord.MatchString(arg) {
-			arg = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
-		}
-		words = append(words, arg)
-	}
-	return "`" + strings.Join(words, " ") + "`"
-}
+func command(args ...string) string { return remedy.Command(args...) }
 
 func (in Input) name() string { return in.Service.Spec.Annotations.Name }
 
-// update returns the command that sets a flag of the service.
-func (in Input) update(flag, value string) string {
-	return command("service", "update", flag, value, in.name())
+// words returns what words advice for the service. Advice names no flag or key by itself.
+func (in Input) words() remedy.Service {
+	if in.local { // a stack also labels its containers
+		return remedy.For(in.name(), in.Service.Spec.Task.GetContainer().Labels)
+	}
+	return remedy.For(in.name(), in.Service.Spec.Annotations.Labels)
 }
+
+// how returns the end of a sentence that asks for changes to the service.
+func (in Input) how(changes ...remedy.Change) string { return in.words().How(changes...) + "." }
+
+// insteadOfCommand returns a change that also removes the command of the service's probe.
+func (in Input) insteadOfCommand(c remedy.Change) remedy.Change {
+	spec := healthcheck.SpecOf(&api.Task{Spec: in.Service.Spec.Task})
+	if hc := spec.Healthcheck; hc != nil && len(hc.Test) > 0 {
+		c.Replaces = append(c.Replaces, remedy.ProbeCommand.String())
+	}
+	if spec.Labels[healthcheck.LabelInherit] == "true" { // satl and the preset write other values
+		c.Replaces = append(c.Replaces, remedy.ProbeInherit.String())
+	}
+	return c
+}
+
+// withoutProbe returns the end of a sentence that asks to turn the probe off.
+func (in Input) withoutProbe() string { return in.how(in.insteadOfCommand(remedy.NoProbe.On())) }
 
 // nodeArg returns what names a node in a command: its hostname, unless that is ambiguous.
 func (in Input) nodeArg(id string) string {
@@ -48,13 +59,8 @@ func (in Input) nodeArg(id string) string {
 	return host
 }
 
-// inFile returns a space and a reminder to change the file of a stack too, or "" outside of one.
-func (in Input) inFile(what string) string {
-	if in.Service.Spec.Annotations.Labels[swarmspec.LabelStack] == "" {
-		return ""
-	}
-	return fmt.Sprintf(" To keep that, set %s in the stack's file.", what)
-}
+// longer returns a time limit to try after one that was too short.
+func longer(limit time.Duration) string { return short(max(2*limit, 2*time.Minute).Round(time.Minute)) }
 
 // short formats whole minutes.
 func short(d time.Duration) string { return fmt.Sprintf("%dm", d/time.Minute) }

@@ -47,7 +47,7 @@ func (in Input) advisoryProblem(state advisory.State) *satl.Problem {
 
 func (in Input) advisoryAdvice() string {
 	return fmt.Sprintf("The image's supervisor restarts a program that crashes, so see %s. "+
-		"If the label does not fit this service, give it its own probe, or --no-healthcheck.", command("service", "logs", in.name()))
+		"If the label does not fit this service, give it its own probe, or none%s", command("service", "logs", in.name()), in.withoutProbe())
 }
 
 // advisoryNotes returns a remark about a task that lacks an answer, unless that is the service's problem, which may be nil.

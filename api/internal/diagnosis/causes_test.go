@@ -141,7 +141,7 @@ func TestCauses(t *testing.T) {
 				old, _ := w.failed(crashed+": killed: out of memory", 3)
 				w.Evidence[old.ID] = evidence{Compute: &healthcheck.Compute{OOMKilled: true, OOMKills: 1}}
 			},
-			"crashes with exit code 3; the kernel has killed a process of it for memory", "--limit-memory", "",
+			"crashes with exit code 3; the kernel has killed a process of it for memory", "give the node more memory", "",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -18,7 +18,6 @@ import (
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/stacks"
 	"satld/internal/model/taskstate"
-	"satld/internal/model/traits"
 	"satld/orchestrator"
 )
 
@@ -32,8 +31,9 @@ var releaseProblems = []satl.ProblemKind{
 
 // recentDeploy names a deploy that has completed lately, and the command that undoes it.
 type recentDeploy struct {
-	name string // "" if there is none
-	undo string
+	name    string // "" if there is none
+	undo    string
+	changed difference
 }
 
 // readRecentDeploy returns the last deploy of a service, if a problem may have to name it.
@@ -48,17 +48,21 @@ func (in Input) readRecentDeploy(tx store.ReadTx) recentDeploy {
 	if before == nil {
 		return recentDeploy{}
 	}
+	changed := differenceOf(before.Spec, current.Spec)
+	if changed == onlyRestarted { // there is nothing to undo
+		return recentDeploy{}
+	}
 	if name := stacks.Of(&in.Service.Spec); name != "" {
 		stack := stacks.Read(tx, orchestrator.Revisions, name, in.Now)
 		if release, target := stack.Current(), stack.Target(); undoes(target, release, in.name()) {
 			return recentDeploy{
-				name: fmt.Sprintf("release %d of %s", release.Number, name),
+				name: fmt.Sprintf("release %d of %s", release.Number, name), changed: changed,
 				undo: command("stack", "rollback", "--to", strconv.FormatUint(target.Number, 10), name),
 			}
 		}
 	}
 	return recentDeploy{
-		name: fmt.Sprintf("revision %d of %s", current.Number, in.name()),
+		name: fmt.Sprintf("revision %d of %s", current.Number, in.name()), changed: changed,
 		undo: command("service", "rollback", "--to", strconv.FormatUint(before.Number, 10), in.name()),
 	}
 }
@@ -91,7 +95,7 @@ func (in Input) blameDeploy(p *satl.Problem) {
 		return
 	}
 	how := "To undo that, run"
-	if traits.OfService(&in.Service.Spec, traits.Current(in.Tasks)...).Stores() {
+	if in.mayHaveUpgraded(in.recent.changed) {
 		how = "Unless that has upgraded its data, undo it: run"
 	}
 	p.Deploy = fmt.Sprintf("It fails soon after the deploy of %s. %s %s.", in.recent.name, how, in.recent.undo)

@@ -24,7 +24,12 @@ func TestFailureAfterADeployNamesIt(t *testing.T) {
 			condition.Condition{Health: condition.Failing}.Put(&x.Status)
 			w.Evidence[x.ID] = healthcheck.Evidence{ProbeSequence: []healthcheck.Run{{Result: "500", Count: 2}}}
 		}, named},
+		"with data and the same image": {func(w *world) {
+			w.Service.Spec.Task.GetContainer().Mounts = []api.Mount{{Type: api.MountTypeVolume, Source: "data", Target: "/data"}}
+			w.failed(crashed, 3)
+		}, named},
 		"with data": {func(w *world) {
+			w.recent.changed = otherImage
 			w.Service.Spec.Task.GetContainer().Mounts = []api.Mount{{Type: api.MountTypeVolume, Source: "data", Target: "/data"}}
 			w.failed(crashed, 3)
 		}, strings.Replace(named, "To undo that,", "Unless that has upgraded its data, undo it:", 1)},

@@ -49,7 +49,7 @@ type Input struct {
 	Served        served.Record
 	Required      map[string]string // see requiredBy
 	IgnoredLabels []string          // warnings about misspelled ones
-	Undone        uint64            // see undoneRevision
+	Undone        uint64            // see readUndone
 
 	watches map[string]orchestrator.Watch // of a selected service
 
@@ -57,6 +57,7 @@ type Input struct {
 	apart       *satl.Note   // see readApart
 	awaitedPeer string       // see readAwaitedPeer
 	recent      recentDeploy // see readRecentDeploy
+	undid       difference   // see readUndone
 	hidden      bool         // see hiddenFromPeers
 	local       bool         // made from this node's containers, which lack most of the spec
 }
@@ -148,8 +149,8 @@ func Of(in Input) satl.Diagnosis {
 		d.Problem.Tentative = len(certain) == 0
 	}
 	if d.Stack != "" {
-		in.adviseForStack(d.Problem)
-		in.adviseForStack(d.LastFailure)
+		in.adviseOnServer(d.Problem)
+		in.adviseOnServer(d.LastFailure)
 	}
 	in.adviseOnOverlap(d.LastFailure)
 	in.adviseOnOverlap(d.Problem)
@@ -161,7 +162,7 @@ func Of(in Input) satl.Diagnosis {
 		d.Serving, d.Stable, d.Desired = 0, 0, 0
 	}
 	d.Description, d.Probed, d.Step = in.description(), in.probed(), in.step(d.Canaries)
-	d.Notes = slices.Concat(in.portNotes(all), in.advisoryNotes(all, d.Problem), in.appNotes(), in.limitNotes(), in.notes(d))
+	d.Notes = slices.Concat(in.portNotes(all), in.advisoryNotes(all, d.Problem), in.appNotes(), in.limitNotes(), in.notes(d), in.accessNotes(d))
 	return d
 }
 

@@ -298,7 +298,7 @@ func TestOf(t *testing.T) {
 				w.Service.Spec.Task.Placement, w.Tasks[0].Spec.Placement = nil, nil
 				w.Tasks[0].Status.State, w.Tasks[0].Status.Err = api.TaskStateNew, "no address is left in network tiny"
 			},
-			satl.Down, 50, "no address is left in network tiny", "larger --subnet",
+			satl.Down, 50, "no address is left in network tiny", "larger subnet",
 		},
 		"waits for another service": {
 			func(w *world) {

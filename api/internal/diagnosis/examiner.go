@@ -118,7 +118,8 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 			in.hidden = in.hiddenFromPeers(storepeek.EachService(tx))
 			in.neighbours = in.readNeighbours(tx)
 			in.apart, in.awaitedPeer = in.readApart(tx), in.readAwaitedPeer(tx)
-			in.Undone, in.recent = undoneRevision(tx, svc), in.readRecentDeploy(tx)
+			in.Undone, in.undid = readUndone(tx, svc)
+			in.recent = in.readRecentDeploy(tx)
 			in.Required, in.IgnoredLabels = requiredBy(tx, svc), x.ignoredLabels(svc)
 			if in.Selected {
 				in.watches = orchestrator.WatchesOf(tx, svc, now)

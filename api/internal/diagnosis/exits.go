@@ -10,24 +10,17 @@ import (
 
 	"satld/api/satl"
 	"satld/internal/model/facts"
+	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
 )
 
-// adviseForStack names the key of a Compose file in the problem of a task that is restarted after exit code 0. p may be nil.
-func (in Input) adviseForStack(p *satl.Problem) {
+// adviseOnServer says why a server is restarted after exit code 0, although it has no policy for that. p may be nil.
+func (in Input) adviseOnServer(p *satl.Problem) {
 	ended := func(t *api.Task) bool {
-		return t.ID == p.TaskID && t.Status.State == api.TaskStateCompleted && failed(t)
+		return t.ID == p.TaskID && t.Status.State == api.TaskStateCompleted && failed(t) && facts.Lasted(t)
 	}
-	if p == nil || p.Kind != satl.Exits {
-		return
-	}
-	switch i := slices.IndexFunc(in.Tasks, ended); {
-	case i < 0:
-	case facts.Lasted(in.Tasks[i]):
-		p.Advice = `It has run for over a minute before, so it is restarted: check what it depends on. If it is meant to end, give it restart: "no" in its file.`
-	default:
-		p.Advice = `If it is meant to end, like a migration, give it restart: "no" in its file; for docker stack deploy, ` +
-			"deploy.restart_policy.condition: none. Otherwise keep the application in the foreground."
+	if p != nil && p.Kind == satl.Exits && slices.ContainsFunc(in.Tasks, ended) {
+		p.Advice = "It has run for over a minute before, so it is restarted: check what it depends on. If it is meant to end, say so" + in.how(remedy.NoRestart.On())
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"satld/healthcheck/probe"
 	"satld/internal/host/program"
 	"satld/internal/model/condition"
+	"satld/internal/model/remedy"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
 )
@@ -97,7 +98,7 @@ func (in Input) slotFailure(s slot) *satl.Problem {
 		p.Evidence = append(p.Evidence, fmt.Sprintf("its successor runs, and counts as stable after %v", orchestrator.StableAfter))
 	}
 	if s.task.DesiredState > api.TaskStateCompleted {
-		p.Advice += fmt.Sprintf(" Then run `satl service update --force %s`, unless you change the service anyway.", in.Service.Spec.Annotations.Name)
+		p.Advice += " Then run " + in.words().Restart() + ", unless you change the service anyway."
 	}
 	return p
 }
@@ -165,9 +166,9 @@ func (in Input) failure(t *api.Task) *satl.Problem {
 	case overdue(t) != "":
 		return in.missedDeadline(t)
 	case e.Defect != nil:
-		return in.about(t, defective(*e.Defect, status))
+		return in.about(t, in.defective(*e.Defect, status))
 	case c.Cause == condition.OutOfMemory && !survivedOOM(code, e), c.Cause != condition.OutOfMemory && e.Compute != nil && e.Compute.OOMKilled:
-		return in.about(t, killedForMemory(&t.Spec, c.NodeShort))
+		return in.about(t, in.killedForMemory(&t.Spec, c.NodeShort))
 	case c.Cause == condition.Unhealthy:
 		return in.about(t, excuse(c, in.probeProblem(t)))
 	case t.Status.State == api.TaskStateCompleted, c.Cause == condition.Exited, c.Cause == condition.OutOfMemory:
@@ -177,11 +178,15 @@ func (in Input) failure(t *api.Task) *satl.Problem {
 		p.Evidence = []string{status}
 		return in.about(t, p)
 	}
-	return in.about(t, &satl.Problem{
+	p := &satl.Problem{
 		Kind: satl.StartFails, Cause: "cannot be started: " + status,
 		Advice: fmt.Sprintf("Check its command, user, mounts and devices with %s, and that node %s has them.",
 			command("service", "inspect", "--pretty", in.name()), in.Host(t.NodeID)),
-	})
+	}
+	if m, found := in.createdSource(matching([]string{status}, notAFile)); found {
+		p.Advice = checkSource(m)
+	}
+	return in.about(t, p)
 }
 
 // recorded returns why a task failed of which only the record is left. spec is empty if it is not known.
@@ -195,11 +200,11 @@ func (in Input) recorded(r Record, spec *api.TaskSpec) *satl.Problem {
 	case r.Step == executor.StepImage:
 		p = imageMissing(r.Image, r.Detail)
 	case e.Defect != nil:
-		p = defective(*e.Defect)
+		p = in.defective(*e.Defect)
 	case c != nil && c.ExitCode != nil:
 		p = in.ended(spec, *c.ExitCode, e)
 	case c != nil && c.OOMKilled:
-		p = killedForMemory(spec, c.NodeShort)
+		p = in.killedForMemory(spec, c.NodeShort)
 	case e.Failing():
 		p = in.probeFailure(&api.Task{Spec: *spec, Endpoint: in.Service.Endpoint, Status: api.TaskStatus{State: api.TaskStateFailed}}, e)
 	default:
@@ -209,17 +214,17 @@ func (in Input) recorded(r Record, spec *api.TaskSpec) *satl.Problem {
 	return withConsole(p, e)
 }
 
-func outOfMemory(spec *api.TaskSpec) *satl.Problem {
+func (in Input) outOfMemory(spec *api.TaskSpec) *satl.Problem {
 	p := &satl.Problem{
 		Kind: satl.OutOfMemory, Cause: "out of memory", Evidence: []string{"the kernel killed it"},
 		Advice: "Reduce what the tasks of its node use, or give the node more memory.",
 	}
 	if r := spec.Resources; r != nil && r.Limits != nil && r.Limits.MemoryBytes > 0 {
 		p.Cause += ": killed at its limit of " + units.BytesSize(float64(r.Limits.MemoryBytes))
-		p.Advice = "Raise the limit (--limit-memory), or reduce what the application uses."
+		p.Advice = "Reduce what the application uses, or raise the limit" + in.moreMemory(r.Limits.MemoryBytes)
 		if runsCommandProbe(spec) {
 			p.Evidence = append(p.Evidence, "its probe is a command, whose memory counts toward that limit")
-			p.Advice = "Raise the limit (--limit-memory), or reduce what the application or its probe uses. An HTTP or TCP probe needs no memory in the task."
+			p.Advice += " An HTTP or TCP probe needs no memory in the task."
 		}
 	}
 	return p
@@ -239,9 +244,9 @@ func hasCrashed(e healthcheck.Evidence) bool {
 func (in Input) ended(spec *api.TaskSpec, code int, e healthcheck.Evidence) *satl.Problem {
 	switch {
 	case e.Defect != nil:
-		return defective(*e.Defect)
+		return in.defective(*e.Defect)
 	case e.Compute.OOMKilled && !survivedOOM(code, e):
-		return killedForMemory(spec, e.Compute.NodeShort)
+		return in.killedForMemory(spec, e.Compute.NodeShort)
 	}
 	return in.exits(code, e)
 }
@@ -252,9 +257,12 @@ func survivedOOM(code int, e healthcheck.Evidence) bool {
 }
 
 // defective returns the problem of a task whose command cannot be executed.
-func defective(d program.Defect, evidence ...string) *satl.Problem {
-	cause, remedy := d.Explain()
-	return &satl.Problem{Kind: satl.StartFails, Cause: "cannot be started: " + fault.Line(cause), Advice: remedy, Evidence: evidence}
+func (in Input) defective(d program.Defect, evidence ...string) *satl.Problem {
+	cause, advice := d.Explain()
+	if m, found := in.createdSource([]string{d.Program}); found {
+		advice = checkSource(m)
+	}
+	return &satl.Problem{Kind: satl.StartFails, Cause: "cannot be started: " + fault.Line(cause), Advice: advice, Evidence: evidence}
 }
 
 // exits returns the problem of a process that has ended.
@@ -266,7 +274,7 @@ func (in Input) exits(code int, e healthcheck.Evidence) *satl.Problem {
 	switch signal := syscall.Signal(code - 128); {
 	case code == 0:
 		p.Cause = "exits with code 0, and is restarted"
-		p.Advice = "Keep the application in the foreground. If it is meant to end, use --restart-condition on-failure, or a job."
+		p.Advice = "Keep the application in the foreground. If it is meant to end, like a migration, say so" + in.how(remedy.NoRestart.On())
 	case code < 0:
 		p.Cause = "has ended with an unknown exit code"
 		p.Advice = "Its node has lost the exit status, as when satld's shim is killed. See the log of satld there."
@@ -281,5 +289,5 @@ func (in Input) exits(code int, e healthcheck.Evidence) *satl.Problem {
 			p.Advice = fmt.Sprintf("It may log to a file instead. Check its command and settings with `satl service inspect --pretty %s`.", in.name())
 		}
 	}
-	return withResources(p, e)
+	return in.withResources(in.withMounts(p, e), e)
 }

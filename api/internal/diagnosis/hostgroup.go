@@ -31,7 +31,7 @@ func (in Input) readApart(tx store.ReadTx) *satl.Note {
 		if theirs == own || pinned && !hostgroup.Pinned(tx, peer) { // then the peer should follow
 			return nil
 		}
-		advice := fmt.Sprintf("`satl service update --force %s` moves it there, if it fits.", in.Service.Spec.Annotations.Name)
+		advice := in.words().Restart() + " moves it there, if it fits."
 		if pinned {
 			advice = "Move the data of one of them to the other's node. `satl volume ls` lists the volumes."
 		}

@@ -19,7 +19,7 @@ func runsWaived(t *api.Task) bool {
 
 func (in Input) waivedAdvice() string {
 	return "See why with " + command("health", "try", in.name()) +
-		". If it is meant for another program, give the service its own probe, or --no-healthcheck."
+		". If it is meant for another program, give the service its own probe, or none" + in.withoutProbe()
 }
 
 // nameImageProbe says in a problem that the failing probe is that of the task's image, if it is.
@@ -31,6 +31,6 @@ func (f failingProbe) nameImageProbe(p *satl.Problem) {
 	p.Evidence = append(p.Evidence, "the probe is the HEALTHCHECK of its image")
 	if spec.Guesses.Probe.Optional() && !f.hasPassed() {
 		p.Advice = "Wait: the image's HEALTHCHECK has never passed in this service, so the task runs without it once its time to start is over. " +
-			"If it is meant for another program, --no-healthcheck avoids the wait."
+			"If it is meant for another program, avoid the wait by turning it off" + f.in.withoutProbe()
 	}
 }

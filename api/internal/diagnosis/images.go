@@ -35,7 +35,7 @@ var pullFailures = map[reason.Reason]struct{ cause, advice string }{
 	},
 	reason.OtherDigest: {
 		"the node has an image of that name, but its digest differs",
-		"The service is pinned to the digest that was deployed. To use a rebuilt image, deploy again, or update the service with --image. Otherwise load or push the original.",
+		"The service is pinned to the digest that was deployed. To use a rebuilt image, deploy again, or give the service its image again. Otherwise load or push the original.",
 	},
 	reason.BadCertificate: {
 		"the node does not trust its registry's certificate",

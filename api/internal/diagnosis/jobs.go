@@ -53,7 +53,7 @@ func (in Input) jobFailure(name string) *satl.Problem {
 	}
 	advice := fmt.Sprintf("See `satl status %s`.", d.Name)
 	if d.State.Broken() {
-		advice += fmt.Sprintf(" Correct the job and deploy again, or repeat it with `satl service update --force %s`.", d.Name)
+		advice += " Correct the job and deploy again, or repeat it with " + job.words().Restart() + "."
 	}
 	return &satl.Problem{
 		Job: d.Name, Cause: "job " + d.Name + ": " + d.Problem.Cause, Evidence: d.Problem.Evidence,

@@ -6,16 +6,18 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/docker/go-units"
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/internal/host/oom"
 	"satld/internal/model/condition"
+	"satld/internal/model/remedy"
 	"satld/swarmspec"
 )
 
-const shortageAdvice = "Find the largest tasks with `satl stats` on the node, and limit them (--limit-memory), or give the node more memory."
+const shortageAdvice = "Find the largest tasks with `satl stats` on the node, and limit their memory, or give the node more memory."
 
 // shortOfMemory warns of a node whose kernel has lately killed processes for lack of memory.
 func shortOfMemory(n *api.Node, _ time.Time) []satl.NodeFault {
@@ -27,9 +29,9 @@ func shortOfMemory(n *api.Node, _ time.Time) []satl.NodeFault {
 }
 
 // killedForMemory returns the problem of a task that the kernel has killed, for its node's memory or at its own limit.
-func killedForMemory(spec *api.TaskSpec, nodeShort bool) *satl.Problem {
+func (in Input) killedForMemory(spec *api.TaskSpec, nodeShort bool) *satl.Problem {
 	if !nodeShort {
-		return outOfMemory(spec)
+		return in.outOfMemory(spec)
 	}
 	return &satl.Problem{
 		Kind: satl.OutOfMemory, Cause: "out of memory: killed because its node was short of memory",
@@ -37,9 +39,22 @@ func killedForMemory(spec *api.TaskSpec, nodeShort bool) *satl.Problem {
 	}
 }
 
+// moreMemory returns the end of a sentence that asks for twice a limit.
+func (in Input) moreMemory(limit int64) string {
+	return in.how(remedy.MemoryLimit.To(fmt.Sprintf("%dM", (2*limit+units.MiB-1)/units.MiB)))
+}
+
+// oomAdvice returns the advice for a task that has lost a process for lack of memory.
+func (in Input) oomAdvice() string {
+	if r := in.Service.Spec.Task.Resources; r != nil && r.Limits != nil && r.Limits.MemoryBytes > 0 {
+		return "Reduce what it uses, or raise its memory limit" + in.moreMemory(r.Limits.MemoryBytes)
+	}
+	return "Reduce what it uses, or give the node more memory."
+}
+
 // survivedKill returns the note on a task that runs on after a kill for memory.
 func (in Input) survivedKill(t *api.Task) (kind satl.NoteKind, text, advice string) {
-	why, advice := "for memory", oomAdvice
+	why, advice := "for memory", in.oomAdvice()
 	if condition.Of(t).NodeShort {
 		why, advice = "because its node was short of memory", shortageAdvice
 	}

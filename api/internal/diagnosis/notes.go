@@ -14,15 +14,13 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/advisory"
 	"satld/internal/model/condition"
+	"satld/internal/model/remedy"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskopts"
 	"satld/internal/util/fault"
 )
 
-const (
-	oomNote   = "the kernel has killed a process of it for memory"
-	oomAdvice = "Raise its memory limit (--limit-memory) or the node's memory, or reduce what it uses."
-)
+const oomNote = "the kernel has killed a process of it for memory"
 
 // notes returns the remarks about a service whose diagnosis is otherwise complete. They cost no request to a node.
 func (in Input) notes(d satl.Diagnosis) (notes []satl.Note) {
@@ -52,7 +50,7 @@ func (in Input) notes(d satl.Diagnosis) (notes []satl.Note) {
 		if c.OOMKill && (killed == nil || t.ID < killed.ID) {
 			killed = t
 		}
-		if c.Redirect != 0 && (redirected == nil || t.ID < redirected.ID) && !expectsRedirect(t) {
+		if c.Redirect != 0 && (redirected == nil || t.ID < redirected.ID) && expectRedirect(t) != nil {
 			redirected = t
 		}
 	}
@@ -78,7 +76,7 @@ func (in Input) notes(d satl.Diagnosis) (notes []satl.Note) {
 	}
 	if redirected != nil {
 		add(satl.Redirect, fmt.Sprintf("its probe passes on a redirect (HTTP %d), and does not check the page behind it", condition.Of(redirected).Redirect),
-			"Probe a path that answers by itself. If the redirect is what should pass, name its status in --health-pass or --ready-pass.")
+			"Probe a path that answers by itself. If the redirect is what should pass, name its status"+in.how(expectRedirect(redirected)...))
 	}
 	unprobed = unprobed || lacksProbe(healthcheck.SpecOf(&api.Task{Spec: in.Service.Spec.Task, Endpoint: in.Service.Endpoint}))
 	if !d.Job && d.Desired > 0 && unprobed {
@@ -99,11 +97,19 @@ func (x Examiner) ignoredLabels(s *api.Service) []string {
 	return slices.Concat(x.IgnoredLabels(s.Spec.Annotations.Labels), x.IgnoredLabels(c.Labels))
 }
 
-// expectsRedirect reports whether the HTTP probes of a task name the statuses that pass.
-func expectsRedirect(t *api.Task) bool {
+// expectRedirect returns the changes by which the HTTP probes of a task name its redirect among the statuses that pass.
+// There are none if they name their statuses already.
+func expectRedirect(t *api.Task) (changes []remedy.Change) {
 	p, _ := healthcheck.Resolve(healthcheck.SpecOf(t)) // valid when it was created
 	byDefault := func(p *healthcheck.Policy) bool { return p != nil && p.Settings.Pass.String() == "200-399" }
-	return !byDefault(&p) && !byDefault(p.Ready)
+	statuses := fmt.Sprint("200-299,", condition.Of(t).Redirect)
+	if byDefault(&p) {
+		changes = append(changes, remedy.ProbePass.To(statuses))
+	}
+	if byDefault(p.Ready) {
+		changes = append(changes, remedy.ReadyPass.To(statuses))
+	}
+	return changes
 }
 
 // lacksProbe reports whether a spec has no probe, and does not say that it wants none.
@@ -117,9 +123,11 @@ func lacksProbe(spec healthcheck.Spec) bool {
 
 // addProbe returns the advice for a service without a probe.
 func (in Input) addProbe() string {
-	const none = " If it needs none, say so with --no-healthcheck."
+	name := in.words().Name
 	if e := in.Service.Endpoint; e != nil && len(e.Ports) == 1 && e.Ports[0].Protocol == api.ProtocolTCP {
-		return fmt.Sprintf("Add one with --health-http, or at least %s.%s", in.update("--health-tcp", fmt.Sprint(e.Ports[0].TargetPort)), in.inFile("its probe")) + none
+		return fmt.Sprintf("Add one with %s, or at least probe its port%s If it needs none, say so with %s.",
+			name(remedy.ProbeHTTP), in.how(remedy.ProbeTCP.To(fmt.Sprint(e.Ports[0].TargetPort))), name(remedy.NoProbe))
 	}
-	return "Add one with --health-http, --health-tcp or --health-cmd, or use its image's with --health-inherit." + none
+	return fmt.Sprintf("Add one with %s, %s or %s, or use its image's with %s. If it needs none, say so%s",
+		name(remedy.ProbeCommand), name(remedy.ProbeHTTP), name(remedy.ProbeTCP), name(remedy.ProbeInherit), in.withoutProbe())
 }

@@ -5,9 +5,11 @@ package diagnosis
 import (
 	"slices"
 
+	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
+	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
 )
 
@@ -23,8 +25,8 @@ func (in Input) adviseOnOverlap(p *satl.Problem) {
 	if !d.Single && d.Overlap == traits.Freely {
 		return // its replicas run side by side anyway
 	}
-	p.Advice += " The old task was still running. If the two cannot run at once, as with a lock, run " +
-		in.update("--update-order", "stop-first") + " and deploy again." + in.inFile("deploy.update_config.order")
+	p.Advice += " The old task was still running. If the two cannot run at once, as with a lock, stop it first" +
+		in.how(remedy.UpdateOrder.To(swarm.UpdateOrderStopFirst)) + " Then deploy again."
 }
 
 // ranBesideOld reports whether the slot of a problem's task has an older one that still runs.

@@ -11,6 +11,7 @@ import (
 	"satld/api/satl"
 	"satld/internal/model/condition"
 	"satld/internal/model/preset"
+	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 )
@@ -23,11 +24,12 @@ func (in Input) overloaded(t *api.Task) *satl.Problem {
 		in.blameNode(t, p)
 	case condition.Of(t).Overload == condition.ProbeCannotRun:
 		p.Cause = "overloaded: its probe cannot run at times, but passes in between"
-		p.Advice = "The probe's command needs a process and memory in the task. Raise --limit-pids or --limit-memory, or probe with --health-http."
+		p.Advice = fmt.Sprintf("The probe's command needs a process and memory in the task. Raise %s or %s, or probe with %s.",
+			in.words().Name(remedy.ProcessLimit), in.words().Name(remedy.MemoryLimit), in.words().Name(remedy.ProbeHTTP))
 	case in.slowAlone(t):
 		p.Cause = "slow without traffic: its probe times out, but passes late"
 		p.Advice = fmt.Sprintf("Other tasks pass in time, so this one is withdrawn. It is not replaced while it passes. If it stays slow, see %s, or restart the tasks with %s.",
-			command("service", "logs", t.ID), command("service", "update", "--force", in.name()))
+			command("service", "logs", t.ID), in.words().Restart())
 	}
 	p.Advice += in.suggestPreset(t)
 	return p
@@ -85,7 +87,7 @@ func (in Input) suggestPreset(t *api.Task) string {
 	if preset.In(t.ServiceAnnotations.Labels) {
 		return ""
 	}
-	return " To keep satld from replacing busy tasks, run " + in.update("--preset", preset.Production) + "." + in.inFile("the label "+preset.Label)
+	return " To keep satld from replacing busy tasks, give it the preset" + in.how(remedy.Preset.To(preset.Production))
 }
 
 // addCapacity returns the advice for a service that has too little.
@@ -95,5 +97,5 @@ func (in Input) addCapacity(t *api.Task) string {
 		return "Give it more workers or CPU, or less work."
 	}
 	more := r.Replicas + (r.Replicas+1)/2
-	return fmt.Sprintf("Add tasks with `satl service scale %s=%d`, or give each more workers or CPU.", in.name(), more)
+	return "Give each task more workers or CPU, or add tasks" + in.how(remedy.Replicas.To(fmt.Sprint(more)))
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func TestAdviceForSlowProbes(t *testing.T) {
-	const late, node, scale = condition.ProbeTimesOut, "node n1 is short of CPU", "service scale"
+	const late, node, scale = condition.ProbeTimesOut, "node n1 is short of CPU", "update --replicas"
 	timesOut := healthcheck.Evidence{Phase: probe.PhaseRun, ProbeSequence: []healthcheck.Run{{Result: "exit -1", Count: 3}}}
 	failing, starved := condition.Condition{Health: condition.Failing}, condition.Condition{Health: condition.Failing, Starved: true}
 	for name, c := range map[string]struct {
@@ -55,7 +55,7 @@ func TestAdviceForSlowProbes(t *testing.T) {
 
 func TestOutOfMemoryNamesCommandProbe(t *testing.T) {
 	for hc, want := range map[*api.HealthConfig]bool{nil: false, {Test: []string{"CMD", "check"}}: true} {
-		p := outOfMemory(&api.TaskSpec{
+		p := newWorld().outOfMemory(&api.TaskSpec{
 			Runtime:   &api.TaskSpec_Container{Container: &api.ContainerSpec{Healthcheck: hc}},
 			Resources: &api.ResourceRequirements{Limits: &api.Resources{MemoryBytes: 1 << 26}},
 		})

@@ -3,7 +3,6 @@
 package diagnosis
 
 import (
-	"fmt"
 	"iter"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	"satld/api/satl"
 	"satld/healthcheck"
+	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
 	"satld/swarmspec"
 )
@@ -84,7 +84,7 @@ func (in Input) suggestNotReady(p *satl.Problem) {
 	if !in.hidden || p.Kind == satl.ProbeCommand {
 		return
 	}
-	advice := fmt.Sprintf("If it needs its peers to pass, they cannot meet: a service's name leads only to healthy tasks. Change that for each of their services: %s.%s",
-		in.update("--label-add", healthcheck.LabelNotReady+"=true"), in.inFile("that label under deploy.labels"))
+	advice := "If it needs its peers to pass, they cannot meet: a service's name leads only to healthy tasks. Change that for each of their services" +
+		in.how(remedy.NotReady.On())
 	p.Advice = strings.TrimSpace(advice + " " + p.Advice)
 }

@@ -17,6 +17,7 @@ import (
 	"satld/cluster/objects"
 	"satld/internal/model/condition"
 	"satld/internal/model/reason"
+	"satld/internal/model/remedy"
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
@@ -50,13 +51,13 @@ func (in Input) placementProblem(t *api.Task) *satl.Problem {
 			p.Evidence = append(p.Evidence, fmt.Sprintf("it reserves %s of memory and %g CPUs",
 				units.BytesSize(float64(r.Reservations.MemoryBytes)), float64(r.Reservations.NanoCPUs)/1e9))
 		}
-		p.Advice = "Reserve less (--reserve-memory, --reserve-cpu), or add a node."
+		p.Advice = fmt.Sprintf("Reserve less (%s, %s), or add a node.", in.words().Name(remedy.ReservedMemory), in.words().Name(remedy.ReservedCPU))
 	case refusals.Has(taskstate.PortInUse):
 		p.Advice = "A node can run only one task with a port in host mode. Use fewer replicas, or publish the port in ingress mode."
 	case refusals.Has(taskstate.NodeLimitReached):
-		p.Advice = "Use fewer replicas, raise --replicas-max-per-node, or add a node."
+		p.Advice = "Use fewer replicas, add a node, or allow more on each" + in.how(remedy.ReplicasPerNode.To(fmt.Sprint(in.replicasPerNode())))
 	case reason.NoAddressLeft.In(t.Status.Err):
-		p.Advice = "Use fewer replicas, or replace the network by one with a larger --subnet."
+		p.Advice = "Use fewer replicas, or replace the network by one with a larger subnet."
 	}
 	return p
 }
@@ -71,6 +72,22 @@ func (in Input) awaitsOldRoom(s slot) bool {
 	}
 	hasOld := s.serving > 0 || in.stopping(t) != nil
 	return hasOld && traits.Describe(traits.FromStore(spec), traits.Seen{}).Order != traits.ChosenStartFirst
+}
+
+// replicasPerNode returns how many replicas each node needs to take, if only those that have one can.
+func (in Input) replicasPerNode() uint64 {
+	used := map[string]bool{}
+	var wanted uint64
+	for _, t := range in.Tasks {
+		if t.DesiredState > api.TaskStateCompleted || t.Status.State > api.TaskStateRunning {
+			continue
+		}
+		if wanted++; t.NodeID != "" {
+			used[t.NodeID] = true
+		}
+	}
+	nodes := uint64(max(len(used), 1))
+	return (wanted + nodes - 1) / nodes
 }
 
 // whyUnavailable returns the end of a sentence that says why a node takes no tasks, or "".
@@ -134,7 +151,7 @@ func (in Input) unmetConstraints(spec *api.TaskSpec) *satl.Problem {
 		return p
 	}
 	p.Cause = "no node meets all of the constraints " + all
-	p.Advice = "Correct the constraints, or give a node what they ask for (--label-add)."
+	p.Advice = "Correct the constraints, or give a node the labels that they ask for."
 	for i := range parsed {
 		if !slices.ContainsFunc(nodes, func(n *api.Node) bool { return constraint.NodeMatches(parsed[i:i+1], n) }) {
 			p.Cause = "no node meets the constraint " + fault.Line(texts[i])
@@ -200,5 +217,9 @@ func (in Input) withdrawn(t *api.Task) *satl.Problem {
 	if swarmspec.Ready(t.Annotations) {
 		ready = command("ready", "--node", in.nodeArg(t.NodeID))
 	}
-	return &satl.Problem{Kind: satl.Withdrawn, Cause: "withdrawn from traffic by an operator", Advice: "To return it, run " + ready + "."}
+	cause := "withdrawn from traffic by an operator"
+	if swarmspec.OnLAN(t) {
+		cause = "an operator has set it unready, but " + stillOnLAN
+	}
+	return &satl.Problem{Kind: satl.Withdrawn, Cause: cause, Advice: "To return it, run " + ready + "."}
 }

@@ -19,6 +19,7 @@ import (
 	"satld/healthcheck/probe"
 	"satld/internal/host/program"
 	"satld/internal/model/condition"
+	"satld/internal/model/remedy"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
 )
@@ -66,7 +67,7 @@ func (in Input) probeProblem(t *api.Task) *satl.Problem {
 		}
 	}
 	p := &satl.Problem{
-		Kind: satl.ProbeFails, Cause: "its probe fails", Evidence: []string{fault.Line(t.Status.Err)},
+		Kind: satl.ProbeFails, Cause: "its probe fails", Evidence: []string{fault.Line(Reword(t, t.Status.Err))},
 		Advice: fmt.Sprintf("Run it with %s to see its result.", command("health", "try", in.name())),
 	}
 	if in.starved(t) { // its node is too slow to send the evidence
@@ -126,7 +127,7 @@ func (in Input) probeFailure(t *api.Task, e healthcheck.Evidence) *satl.Problem 
 	}
 	f.nameImageProbe(p)
 	in.suggestNotReady(p)
-	return withResources(in.withStall(ofReadiness(e, p), &t.Spec, e.Stall), e)
+	return in.withResources(in.withStall(ofReadiness(e, p), &t.Spec, e.Stall), e)
 }
 
 // phase returns where the last probe failed. For evidence of an earlier release it is "" unless the result tells.
@@ -196,9 +197,9 @@ func (f failingProbe) explainTimeout(p *satl.Problem) {
 		p.Advice += fmt.Sprintf(" See how long it takes with %s.", command("health", "try", f.in.name(), f.flag("timeout"), short(patient)))
 	}
 	p.Advice += f.longerStart()
-	if remedy := f.in.suggestPreset(f.task); remedy != "" && f.Kind == healthcheck.Exec && f.hasPassed() {
+	if advice := f.in.suggestPreset(f.task); advice != "" && f.Kind == healthcheck.Exec && f.hasPassed() {
 		// Without the preset, no late probe reports whether it is only busy.
-		p.Advice += " It has passed before, so load may be the reason." + remedy
+		p.Advice += " It has passed before, so load may be the reason." + advice
 	}
 }
 
@@ -208,7 +209,8 @@ func (f failingProbe) explainStatus(p *satl.Problem) {
 	case status == http.StatusServiceUnavailable:
 		p.Advice = "The application says that it is not available: its answer or its log may say why." + f.longerStart()
 	case status < http.StatusBadRequest && f.Profile != healthcheck.Gate:
-		p.Advice = fmt.Sprintf("The probe passes only on %v: change that (%s), or the answer.", f.Pass, f.flag("pass"))
+		p.Advice = fmt.Sprintf("The probe passes only on %v. Change the answer, or let it pass%s",
+			f.Pass, f.in.how(f.either(remedy.ProbePass, remedy.ReadyPass).To(fmt.Sprint(f.Pass, ",", status))))
 	case status == http.StatusNotFound:
 		p.Advice += fmt.Sprintf(" %s tests another path with %s, without a deploy.", command("health", "try", f.in.name()), f.flag(f.Kind.String()))
 	}
@@ -228,10 +230,10 @@ func (f failingProbe) explainCommand(p *satl.Problem) {
 	switch status := clientStatus.FindStringSubmatch(failure.Output); {
 	case defect != nil && defect.Kind == program.Missing:
 		p.Kind, p.Cause = satl.ProbeCommand, fault.Line(fmt.Sprintf("the probe needs %s, which is not in the image", defect.Program))
-		p.Advice = "Install it in the image, or let satld probe from outside, which needs no program: " + f.fromOutside()
+		p.Advice = "Install it in the image, or let satld probe from outside, which needs no program. " + f.fromOutside()
 	case defect != nil:
-		cause, remedy := defect.Explain()
-		p.Kind, p.Cause, p.Advice = satl.ProbeCommand, fault.Line("the probe cannot run: "+cause), remedy
+		cause, advice := defect.Explain()
+		p.Kind, p.Cause, p.Advice = satl.ProbeCommand, fault.Line("the probe cannot run: "+cause), advice
 	case code == 126:
 		p.Kind, p.Cause, p.Advice = satl.ProbeCommand, "the probe's command cannot be executed", "Its output says more: see "+try+"."
 	case code == 127, missing != "":
@@ -258,7 +260,7 @@ func (f failingProbe) explainCommand(p *satl.Problem) {
 	}
 }
 
-// fromOutside returns how to replace a command by a probe of a port, as the end of a sentence.
+// fromOutside returns how to replace a command by a probe of a port.
 func (f failingProbe) fromOutside() string {
 	var open []uint16
 	for _, l := range f.e.Listening {
@@ -270,10 +272,17 @@ func (f failingProbe) fromOutside() string {
 	if len(open) == 1 {
 		port = open[0]
 	}
+	byHTTP, byTCP := f.in.words().Name(f.either(remedy.ProbeHTTP, remedy.ReadyHTTP)), f.either(remedy.ProbeTCP, remedy.ReadyTCP)
 	if !slices.Contains(open, port) || f.Profile == healthcheck.Gate {
-		return fmt.Sprintf("see %s and %s.", f.flag("http"), f.flag("tcp"))
+		return fmt.Sprintf("See %s and %s.", byHTTP, f.in.words().Name(byTCP))
 	}
-	return fmt.Sprintf("%s, or better %s with a path.%s", f.in.update(f.flag("tcp"), fmt.Sprint(port)), f.flag("http"), f.in.inFile("its probe"))
+	change := byTCP.To(fmt.Sprint(port))
+	if f.e.Readiness {
+		change.Replaces = []string{"label " + healthcheck.ReadyPrefix + "cmd"}
+	} else {
+		change = f.in.insteadOfCommand(change)
+	}
+	return fmt.Sprintf("Use %s with a path, or at least probe its port%s", byHTTP, f.in.how(change))
 }
 
 // hasPassed reports whether the probe is known to have passed before.
@@ -290,25 +299,31 @@ func (f failingProbe) longerStart() string {
 	if f.hasPassed() || f.Action == healthcheck.None || f.Profile == healthcheck.Gate {
 		return ""
 	}
-	setting, key, now := "start period", "start_period", max(f.StartPeriod, healthcheck.ReportedStart(f.task))
+	name, setting, now := "start period", remedy.StartPeriod, max(f.StartPeriod, healthcheck.ReportedStart(f.task))
 	switch {
 	case f.Readiness:
-		setting, key, now = "start limit", healthcheck.ReadyPrefix+"start-limit", orchestrator.StartWait(f.task)
+		name, setting, now = "start limit", remedy.ReadyStartLimit, orchestrator.StartWait(f.task)
 	case f.StartLimit > 0:
-		setting, key, now = "start limit", healthcheck.LabelPrefix+"start-limit", f.StartLimit
+		name, setting, now = "start limit", remedy.StartLimit, f.StartLimit
 	}
 	if used := f.in.Now.Sub(entered(f.task)); f.task.Status.State == api.TaskStateStarting && used < now/2 && overdue(f.task) == "" {
-		return fmt.Sprintf(" It may only be slow: it has used %v of its %s of %v.", max(used, 0).Round(time.Second), setting, now)
+		return fmt.Sprintf(" It may only be slow: it has used %v of its %s of %v.", max(used, 0).Round(time.Second), name, now)
 	}
-	longer := max(2*now, 2*time.Minute).Round(time.Minute)
-	if longer > time.Hour {
+	if 2*now > time.Hour {
 		return ""
 	}
-	return fmt.Sprintf(" If it only needs longer to start, raise its %s: %s.%s",
-		setting, f.in.update(f.flag(strings.ReplaceAll(setting, " ", "-")), short(longer)), f.in.inFile(key))
+	return " If it only needs longer to start, raise its " + name + f.in.how(setting.To(longer(now)))
 }
 
-// flag returns the flag of `satl service update` for an option of this probe.
+// either returns the one of two settings that belongs to this probe.
+func (f failingProbe) either(health, readiness remedy.Setting) remedy.Setting {
+	if f.e.Readiness {
+		return readiness
+	}
+	return health
+}
+
+// flag returns the flag of `satl health try` for an option of this probe.
 func (f failingProbe) flag(option string) string {
 	if f.e.Readiness {
 		return "--ready-" + option

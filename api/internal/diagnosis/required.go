@@ -16,6 +16,7 @@ import (
 	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/internal/model/condition"
+	"satld/internal/model/remedy"
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
@@ -103,9 +104,12 @@ func seeRequired(name string) string {
 // missingRequired returns the text and the advice for a required service that does not exist.
 func (in Input) missingRequired(name string) (text, advice string) {
 	existing := slices.DeleteFunc(slices.Sorted(maps.Keys(in.Required)), func(name string) bool { return in.Required[name] == "" })
-	return fault.Line("requires " + name + ", but no service has that name"), fmt.Sprintf(
-		"Meanwhile no unhealthy task is replaced. Create that service, correct the name, or drop it with %s.%s",
-		in.update("--health-requires", strings.Join(existing, ",")), in.inFile(healthcheck.LabelRequires))
+	drop := remedy.Requires.To(strings.Join(existing, ","))
+	if in.Service.Spec.Task.GetContainer().Labels[healthcheck.LabelRequires] != "" {
+		drop.Replaces = []string{"container label " + healthcheck.LabelRequires}
+	}
+	return fault.Line("requires " + name + ", but no service has that name"),
+		"Meanwhile no unhealthy task is replaced. Create that service, correct the name, or drop it" + in.how(drop)
 }
 
 // suspectRequired adds to the problem of a withdrawn task that a required service may hang unnoticed.

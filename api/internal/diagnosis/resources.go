@@ -16,6 +16,7 @@ import (
 	"satld/internal/host/platform"
 	"satld/internal/model/condition"
 	"satld/internal/model/diskspace"
+	"satld/internal/model/remedy"
 	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
@@ -30,13 +31,13 @@ var noSpace = regexp.MustCompile(`(?i)no space left on device|dis[ck] quota exce
 
 // withResources adds to the problem of a task that it is short of memory or space. That is a fact beside its
 // failure, and not certainly the reason.
-func withResources(p *satl.Problem, e healthcheck.Evidence) *satl.Problem {
+func (in Input) withResources(p *satl.Problem, e healthcheck.Evidence) *satl.Problem {
 	if p.Kind == satl.ProbeCommand {
 		return p
 	}
 	if c := e.Compute; c != nil && c.OOMKills > 0 {
 		p.Cause += "; " + oomNote
-		p.Advice += " " + oomAdvice
+		p.Advice += " " + in.oomAdvice()
 	}
 	if len(e.Volumes) == 0 {
 		return p
@@ -69,13 +70,13 @@ func spaceAdvice(d diskspace.Disk) string {
 // outOfFiles returns the problem of a task that cannot open another file or connection.
 func (in Input) outOfFiles(t *api.Task) *satl.Problem {
 	limit := condition.Of(t).FileLimit
-	how := in.update("--ulimit-add", fmt.Sprint("nofile=", 4*limit)) + "." + in.inFile("ulimits")
+	how := in.how(remedy.OpenFiles.To(fmt.Sprint(4 * limit)))
 	if swarmspec.EngineLabel(in.Nodes[t.NodeID], platform.NodeLabel) != "" { // FreeBSD, whose jails refuse ulimits
-		how = "in the application if it sets its own, or else with kern.maxfiles in the node's /boot/loader.conf and a reboot."
+		how = ": in the application if it sets its own, or else with kern.maxfiles in the node's /boot/loader.conf and a reboot."
 	}
 	return &satl.Problem{
 		Kind: satl.OpenFiles, Cause: fmt.Sprintf("a process has used up its limit of %d open files", limit),
-		Advice: "Unless the application leaks files or connections, raise the limit: " + how,
+		Advice: "Unless the application leaks files or connections, raise the limit" + how,
 	}
 }
 
@@ -83,12 +84,13 @@ func (in Input) outOfFiles(t *api.Task) *satl.Problem {
 func (in Input) withStall(p *satl.Problem, spec *api.TaskSpec, s condition.Stall) *satl.Problem {
 	var advice []string
 	if s.Throttled > 0 {
-		var limit string
-		if r := spec.Resources; r != nil && r.Limits != nil {
-			limit = fmt.Sprintf(" of %g", float64(r.Limits.NanoCPUs)/1e9)
+		limit, how := "", " ("+in.words().Name(remedy.CPULimit)+")."
+		if r := spec.Resources; r != nil && r.Limits != nil && r.Limits.NanoCPUs > 0 {
+			cpus := float64(r.Limits.NanoCPUs) / 1e9
+			limit, how = fmt.Sprintf(" of %g", cpus), in.how(remedy.CPULimit.To(fmt.Sprint(2*cpus)))
 		}
 		p.Cause += fmt.Sprintf("; its CPU limit%s stops it %d%% of the time", limit, s.Throttled)
-		advice = append(advice, "Raise the limit (--limit-cpu), unless the application is caught in a loop.")
+		advice = append(advice, "Unless the application is caught in a loop, raise the limit"+how)
 	}
 	if server := s.Awaits; server != nil {
 		name, wait := server.Addr.String(), "for an answer from "
@@ -101,7 +103,7 @@ func (in Input) withStall(p *satl.Problem, spec *api.TaskSpec, s condition.Stall
 		switch p.Cause += "; it waits " + wait + name; {
 		case server.Vacant:
 			p.Cause += ", an address that no task has"
-			advice = append(advice, "It may have resolved a name before that service was removed. If so, restart it: "+command("service", "update", "--force", in.name())+".")
+			advice = append(advice, "It may have resolved a name before that service was removed. If so, restart it: "+in.words().Restart()+".")
 		case server.Service != "":
 			advice = append(advice, "That service may hang or hold a lock, even if its own probe passes: see "+command("service", "logs", server.Service)+".")
 		default:

@@ -12,24 +12,51 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
+	"satld/cluster/objects"
 	"satld/internal/model/revision"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/traits"
 	"satld/orchestrator"
 )
 
-// undoneRevision returns the number of the revision that a service was rolled back from, or 0.
-func undoneRevision(tx store.ReadTx, svc *api.Service) uint64 {
+// difference is how much two revisions differ.
+type difference int
+
+const (
+	otherSettings difference = iota
+	onlyRestarted
+	otherImage // only a new program can have upgraded the data
+)
+
+func differenceOf(before, after *api.ServiceSpec) difference {
+	if objects.ImageOf(before.Task) != objects.ImageOf(after.Task) {
+		return otherImage
+	}
+	unforced := *after
+	unforced.Task.ForceUpdate = before.Task.ForceUpdate
+	if before.Task.ForceUpdate != after.Task.ForceUpdate && len(revision.Changes(before, &unforced)) == 0 {
+		return onlyRestarted
+	}
+	return otherSettings
+}
+
+// mayHaveUpgraded reports whether a revision with this difference may have left data that the one before cannot read.
+func (in Input) mayHaveUpgraded(d difference) bool {
+	return d == otherImage && traits.OfService(&in.Service.Spec, traits.Current(in.Tasks)...).Stores()
+}
+
+// readUndone returns the number of the revision that a service was rolled back from, or 0, and how that differs.
+func readUndone(tx store.ReadTx, svc *api.Service) (uint64, difference) {
 	if !rolloutstate.Of(svc.UpdateStatus).IsRollback() {
-		return 0
+		return 0, otherSettings
 	}
 	history := revision.Read(tx, svc)
 	for i, r := range slices.Backward(history) {
 		if i > 0 && r.Returns != 0 {
-			return history[i-1].Number
+			return history[i-1].Number, differenceOf(r.Spec, history[i-1].Spec)
 		}
 	}
-	return 0
+	return 0, otherSettings
 }
 
 // adviseAfterRollback adds the way forward to the problem of a service whose rollback has failed.
@@ -44,8 +71,12 @@ func (in Input) adviseAfterRollback(d satl.Diagnosis) {
 		p.Advice = fmt.Sprintf("Continue the rollback with %s, or undo it with %s.", command("service", "update", in.name()), forward)
 		return
 	}
+	if in.undid == onlyRestarted {
+		p.Advice = strings.TrimSpace("The restart has changed no setting, so no rollback helps: check the files that it mounts, and what it depends on. " + p.Advice)
+		return
+	}
 	why := ""
-	if traits.OfService(&in.Service.Spec, traits.Current(in.Tasks)...).Stores() {
+	if in.mayHaveUpgraded(in.undid) {
 		why = fmt.Sprintf(", perhaps because revision %d has upgraded its data", in.Undone)
 	}
 	p.Advice = strings.TrimSpace(fmt.Sprintf("The restored version fails%s. To go forward again, run %s. %s", why, forward, p.Advice))
@@ -72,5 +103,9 @@ func (in Input) suggestRollback() string {
 	if r := rolloutstate.Of(in.Service.UpdateStatus); !r.Active() || r.IsRollback() {
 		return ""
 	}
-	return " If the new version is broken and has not upgraded any data, end the wait with " + command("service", "rollback", in.name()) + "."
+	caution := ""
+	if before := in.Service.PreviousSpec; before == nil || in.mayHaveUpgraded(differenceOf(before, &in.Service.Spec)) {
+		caution = " and has not upgraded any data"
+	}
+	return " If the new version is broken" + caution + ", end the wait with " + command("service", "rollback", in.name()) + "."
 }

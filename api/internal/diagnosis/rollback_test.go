@@ -28,3 +28,22 @@ func TestFailedRollbackNamesTheWayForward(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyANewImageMayHaveUpgradedData(t *testing.T) {
+	for want, change := range map[string]func(*api.ServiceSpec){
+		"The restored version fails, perhaps because revision 2 has upgraded its data. To go": func(s *api.ServiceSpec) { s.Task.GetContainer().Image = "web:2" },
+		"The restored version fails. To go forward":                                           func(s *api.ServiceSpec) { s.Task.GetContainer().Env = []string{"A=1"} },
+		"The restart has changed no setting":                                                  func(s *api.ServiceSpec) { s.Task.ForceUpdate++ },
+	} {
+		w := newWorld()
+		w.Service.Spec.Task.GetContainer().Mounts = []api.Mount{{Type: api.MountTypeVolume, Source: "data", Target: "/data"}}
+		undone := w.Service.Spec.Copy()
+		change(undone)
+		w.Service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_ROLLBACK_PAUSED, StartedAt: stamp(30)}
+		w.Undone, w.undid = 2, differenceOf(&w.Service.Spec, undone)
+		w.task(api.TaskStateFailed, 20, 2).Status.Err = crashed
+		if p := Of(w.Input).Problem; p == nil || !strings.HasPrefix(p.Advice, want) {
+			t.Errorf("want %q: %+v", want, p)
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 
 	"satld/api/satl"
 	"satld/internal/model/jobrun"
+	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
@@ -23,11 +24,13 @@ func interrupted(t *api.Task) bool { return jobrun.Interruption(t) != "" }
 func (in Input) interruption(t *api.Task) *satl.Problem {
 	p := &satl.Problem{
 		Kind: satl.NodeLost, Cause: fault.Line(jobrun.Interruption(t)),
-		Advice: fmt.Sprintf("See how far it got with `satl service logs %s`. To repeat it, run `satl service update --force %[1]s`.", in.Service.Spec.Annotations.Name),
+		Advice: fmt.Sprintf("See how far it got with `satl service logs %s`. To repeat it, run %s.", in.name(), in.words().Restart()),
 	}
 	if jobrun.TimedOut(t) {
 		p.Kind = satl.Overdue
-		p.Advice += " If it needs more time, raise the label " + jobrun.LabelTimeout + "."
+		if limit, err := time.ParseDuration(t.ServiceAnnotations.Labels[jobrun.LabelTimeout]); err == nil {
+			p.Advice += " If it needs more time, raise its limit" + in.how(remedy.JobTimeout.To(longer(limit)))
+		}
 	}
 	return p
 }
@@ -82,13 +85,13 @@ func (in Input) runningJob(t *api.Task) trouble {
 	switch {
 	case in.Silent[t.ID]:
 		p, since = in.nodeLost(t), cmp.Or(downSince(in.Nodes[t.NodeID]), in.Now)
-		p.Advice = fmt.Sprintf("The run may be continuing there, so it is not repeated. If the machine is off, run `satl service update --force %s`.", name)
+		p.Advice = "The run may be continuing there, so it is not repeated. If the machine is off, run " + in.words().Restart() + "."
 	case t.JobIteration != nil && in.Now.Sub(entered(t)) >= limit: // only jobs can raise it
 		since = entered(t).Add(limit)
 		p = &satl.Problem{
 			Kind: satl.Overdue, Cause: fmt.Sprintf("the job has not completed within %v", limit),
-			Advice: fmt.Sprintf("See what it waits for with `satl service logs %s`. If it needs this long, give it a longer time in the label %s.",
-				name, orchestrator.LabelOverdue),
+			Advice: fmt.Sprintf("See what it waits for with `satl service logs %s`. If it needs this long, give it more time%s",
+				name, in.how(remedy.JobOverdue.To(longer(limit)))),
 		}
 	default:
 		return trouble{}
@@ -120,7 +123,7 @@ func (in Input) behindEarlierRun(t, earlier *api.Task) trouble {
 	}
 	wait := troubleWith(in.about(t, &satl.Problem{
 		Kind: satl.Waiting, Cause: "waits until the previous run has ended",
-		Advice: fmt.Sprintf("To stop that run, use `satl service update --force %s`.", in.Service.Spec.Annotations.Name),
+		Advice: "To stop that run, use " + in.words().Restart() + ".",
 	}))
 	wait.tentative = true
 	return wait

@@ -67,6 +67,10 @@ func (in Input) representative(tasks []*api.Task) int {
 	i := slices.IndexFunc(tasks, func(t *api.Task) bool { return t.DesiredState <= api.TaskStateCompleted && !liveness.Absent(t) })
 	if i < 0 {
 		if i = 0; !in.givenUp(tasks[0]) {
+			// An update may have stopped a restart of the old version that is younger than the new task.
+			i = slices.IndexFunc(tasks, func(t *api.Task) bool { return !in.outdated(t) })
+		}
+		if i < 0 || !in.givenUp(tasks[i]) {
 			return -1
 		}
 	}
@@ -255,10 +259,12 @@ func NotServing(t *api.Task, node *api.Node, now time.Time) string {
 		return why
 	case t.DesiredState > api.TaskStateRunning && t.DesiredState != api.TaskStateCompleted:
 		return "stopping"
+	case !Ready(t, node) && swarmspec.OnLAN(t):
+		return "not ready (set so by an operator); " + stillOnLAN
 	case !Ready(t, node):
 		return "not ready (withdrawn by an operator)"
 	case !condition.Serving(t):
-		return cmp.Or(t.Status.Err, "withdrawn")
+		return Reword(t, cmp.Or(t.Status.Err, "withdrawn"))
 	case node != nil && node.Status.State == api.NodeStatus_DOWN:
 		return "node is down"
 	}

@@ -54,3 +54,16 @@ func TestPreparedTaskHidesNoBrokenOne(t *testing.T) {
 		}
 	}
 }
+
+func TestStoppedRestartHidesNoCompletedTask(t *testing.T) {
+	w := newWorld()
+	restart := w.task(api.TaskStateShutdown, 200, 190)
+	restart.DesiredState = api.TaskStateShutdown
+	w.Service.Spec.Task.Restart, w.Service.SpecVersion = &api.RestartPolicy{Condition: api.RestartOnNone}, &api.Version{Index: 5}
+	done := w.task(api.TaskStateCompleted, 201, 180)
+	done.DesiredState, done.SpecVersion = api.TaskStateShutdown, w.Service.SpecVersion
+	taskstate.Update(done, func(state *taskstate.State) { state.Restart.End = taskstate.NeverRestarted })
+	if d := Of(w.Input); d.Summary != "completed" {
+		t.Errorf("the service is %s: %s", d.State, d.Summary)
+	}
+}

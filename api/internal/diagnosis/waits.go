@@ -222,7 +222,7 @@ func (in Input) missingTasks() trouble {
 	}
 	if in.Service.JobStatus != nil {
 		p.Cause = "the job has not completed, and has no task"
-		p.Advice = fmt.Sprintf("Repeat it with `satl service update --force %s`.", in.Service.Spec.Annotations.Name)
+		p.Advice = "Repeat it with " + in.words().Restart() + "."
 	}
 	return troubleWith(p)
 }

@@ -116,12 +116,15 @@ func (e *entry) hasCause(text string) bool {
 }
 
 // Line returns text as one short line without control characters.
-func Line(text string) string {
+func Line(text string) string { return LineUpTo(maxText, text) }
+
+// LineUpTo is like Line, with another limit in bytes.
+func LineUpTo(limit int, text string) string {
 	text = escape.Line(strings.ToValidUTF8(text, "\uFFFD"))
-	if len(text) <= maxText {
+	if len(text) <= limit {
 		return text
 	}
-	return strings.ToValidUTF8(text[:maxText-len("...")], "") + "..."
+	return strings.ToValidUTF8(text[:limit-len("...")], "") + "..."
 }
 
 // shown returns the entry as clients get it.

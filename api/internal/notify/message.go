@@ -13,6 +13,7 @@ import (
 
 	"satld/api/internal/incident"
 	"satld/api/satl"
+	"satld/internal/model/remedy"
 )
 
 // The limits of a message. It is stored until it is delivered.
@@ -20,6 +21,8 @@ const (
 	maxFindings = 50
 	maxQuoted   = 3  // findings with evidence and log lines
 	maxQuotes   = 10 // lines of each
+
+	maxAdvice = 1200 // bytes; enough for several remedies with their YAML
 
 	// Discord's Slack-compatible webhooks take 2,000 characters, and ntfy makes an attachment of more than 4,096 bytes.
 	maxSlack = 2000
@@ -58,7 +61,7 @@ func finish(m *satl.Notification, logs bool) {
 	m.Findings = m.Findings[:len(m.Findings)-m.Omitted]
 	for i := range m.Findings {
 		f := &m.Findings[i]
-		f.Title, f.Cause, f.Advice = incident.Line(f.Title), incident.Line(f.Cause), incident.Line(f.Advice)
+		f.Title, f.Cause, f.Advice = incident.Line(f.Title), incident.Line(f.Cause), incident.LineUpTo(maxAdvice, f.Advice)
 		if !logs || i >= maxQuoted {
 			f.Evidence, f.Console = nil, nil
 		}
@@ -188,7 +191,7 @@ func textLines(m satl.Notification) (all []string) {
 			all = append(all, "  log: "+l)
 		}
 		if !said[f.Advice] {
-			all, said[f.Advice] = append(all, "  try: "+f.Advice), true
+			all, said[f.Advice] = append(all, "  try: "+strings.Join(remedy.Lines(f.Advice), "\n       ")), true
 		}
 	}
 	return all

@@ -47,8 +47,13 @@ func (h *Handler) health(w http.ResponseWriter, r *http.Request) error {
 	now := time.Now()
 	table := storedTable(view, now)
 	unanswered := applyReports(&table, h.askNodes(r.Context(), view), h.Observed)
+	tasks := make(map[string]*api.Task, len(view.Tasks))
+	for _, t := range view.Tasks {
+		tasks[t.ID] = t
+	}
 	for i := range table.Tasks {
 		t := &table.Tasks[i]
+		t.Why = diagnosis.Reword(tasks[t.ID], t.Why)
 		if c, known := h.Choice(swarmspec.ContainerID(t.ID)); known {
 			applyChoice(t, c, unanswered[t.ID])
 		}
@@ -257,7 +262,7 @@ func storedRow(view objects.ServiceView, t *api.Task, now time.Time) satl.TaskHe
 	node := view.Nodes[t.NodeID]
 	row := satl.TaskHealth{
 		ID: t.ID, Name: view.Service.Spec.Annotations.Name + "." + objects.SlotKey(t), Slot: t.Slot, NodeID: t.NodeID, Node: view.Host(t.NodeID),
-		State: objects.Lower(t.Status.State), DesiredState: objects.Lower(t.DesiredState), Since: swarmspec.Time(t.Status.Timestamp), Error: orchestrator.ErrorOf(t),
+		State: objects.Lower(t.Status.State), DesiredState: objects.Lower(t.DesiredState), Since: swarmspec.Time(t.Status.Timestamp), Error: diagnosis.Reword(t, orchestrator.ErrorOf(t)),
 		Ready: diagnosis.Ready(t, node), Canary: swarmspec.CanaryOf(t) != swarmspec.NoCanary,
 		Verdict: verdictNone, Log: []satl.Result{},
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/docker/docker/daemon/cluster/convert"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/api/internal/diagnosis"
 	"satld/api/internal/httpx"
 	"satld/cluster/objects"
 	"satld/internal/model/condition"
@@ -150,7 +151,7 @@ func (v taskView) render(t *api.Task, now time.Time) (swarm.Task, error) {
 	if c := out.Status.ContainerStatus; c != nil && t.Status.State == api.TaskStateStarting {
 		c.PID = cmp.Or(c.PID, condition.Of(t).PID)
 	}
-	out.Status.Err = fault.Line(orchestrator.ErrorOf(t))
+	out.Status.Err = fault.Line(diagnosis.Reword(t, orchestrator.ErrorOf(t)))
 	out.Status.Message = cmp.Or(orchestrator.DelayText(t, now), out.Status.Message)
 	if swarmspec.CanaryOf(t) != swarmspec.NoCanary && t.Status.State == api.TaskStateRunning && t.DesiredState == api.TaskStateRunning {
 		out.Status.Err = cmp.Or(out.Status.Err, "canary, not promoted yet") // the only free text in `docker service ps`

@@ -71,7 +71,7 @@ func TestSmallWindowsStayClean(t *testing.T) {
 			b := NewBoard(out, Hints{Terminal: "Ctrl-C ends the wait."})
 			for i := range 60 {
 				r := watching(fmt.Sprint("a_service_with_a_rather_long_name_", i))
-				r.Details = []Detail{{"log", strings.Repeat("\u4e16\u754c \x1b[2J\n", 40)}}
+				r.Details = []Detail{{Label: "log", Text: strings.Repeat("\u4e16\u754c \x1b[2J\n", 40)}}
 				b.Set(r.Name, r)
 				b.refresh()
 			}
@@ -100,7 +100,7 @@ func TestFramesFitAndAreText(t *testing.T) {
 		text := rapid.StringOfN(rapid.RuneFrom([]rune("ab `satl \n\t\r\x1b\u009b\u4e16\u202e")), 0, 120, -1)
 		rows := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Row {
 			r := Row{Name: text.Draw(t, "name"), State: text.Draw(t, "state"), Text: text.Draw(t, "text"), Awaits: text.Draw(t, "awaits"), Since: time.Now()}
-			r.Details = []Detail{{"log", text.Draw(t, "detail")}}
+			r.Details = []Detail{{Label: "log", Text: text.Draw(t, "detail")}, {Label: "try", Text: text.Draw(t, "advice"), Advice: true}}
 			return r
 		}), 0, 8).Draw(t, "rows")
 		width, height := rapid.IntRange(1, 120).Draw(t, "width"), rapid.IntRange(1, 60).Draw(t, "height")

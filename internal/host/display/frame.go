@@ -70,13 +70,24 @@ func (f frame) full(rows []Row, details, room int) (lines []string, fits bool) {
 	for _, r := range rows {
 		lines = append(lines, f.row(r)...)
 		for _, d := range r.Details[:min(len(r.Details), details)] {
-			lines = append(lines, f.wrap(fmt.Sprintf("  %-7s", escape.Line(d.Label)+":"), d.Text, Plain)...)
+			lines = append(lines, f.detail(d)...)
 		}
 		if len(lines) > room {
 			return nil, false
 		}
 	}
 	return lines, true
+}
+
+func (f frame) detail(d Detail) (lines []string) {
+	label := fmt.Sprintf("  %-7s", escape.Line(d.Label)+":")
+	if !d.Advice {
+		return f.wrap(label, d.Text, Plain)
+	}
+	for _, line := range WrapAdvice(label, d.Text, f.width) {
+		lines = append(lines, strings.Split(ansi.Hardwrap(line, f.width, true), "\n")...)
+	}
+	return lines
 }
 
 func (f frame) row(r Row) []string {

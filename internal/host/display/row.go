@@ -27,7 +27,10 @@ type Row struct {
 }
 
 // Detail is a text with a label, such as "log".
-type Detail struct{ Label, Text string }
+type Detail struct {
+	Label, Text string
+	Advice      bool // see WrapAdvice
+}
 
 func (r Row) waits() bool { return !r.Since.IsZero() }
 

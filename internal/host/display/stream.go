@@ -109,7 +109,7 @@ func (s Stream) Warning(text string) string {
 		return text + "\n"
 	}
 	width, _ := s.room()
-	lines := Wrap(WarningLabel, strings.TrimPrefix(text, WarningLabel), width, 0)
+	lines := WrapAdvice(WarningLabel, strings.TrimPrefix(text, WarningLabel), width)
 	return s.Paint(Warning, WarningLabel) + strings.TrimPrefix(strings.Join(lines, "\n"), WarningLabel) + "\n"
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
+	"satld/internal/model/remedy"
 	"satld/internal/util/escape"
 )
 
@@ -35,7 +36,20 @@ func Wrap(label, text string, width, most int) (lines []string) {
 	return append(lines, label+text)
 }
 
-var pasteable = regexp.MustCompile("`satld? [^`]*`\\S*")
+// WrapAdvice is like Wrap for advice. Its YAML gets a line for each key, and is neither wrapped nor cut.
+func WrapAdvice(label, advice string, width int) (lines []string) {
+	indent := strings.Repeat(" ", ansi.StringWidth(label))
+	for _, part := range remedy.Unfold(advice) {
+		lines = append(lines, Wrap(label, part.Text, width, 0)...)
+		for _, line := range part.YAML {
+			lines = append(lines, indent+"  "+escape.Line(line))
+		}
+		label = indent
+	}
+	return lines
+}
+
+var pasteable = regexp.MustCompile("`(satld?|chown) [^`]*`\\S*")
 
 // outsideCommands moves the end of the first line of text out of a command, which could not be pasted with a line
 // break. The terminal wraps a command that is longer than a line.

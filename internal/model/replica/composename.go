@@ -29,7 +29,8 @@ type Task struct {
 	Slot           uint64
 }
 
-func (t Task) key() string { return cmp.Or(t.Key, strings.TrimPrefix(t.Service, t.Stack+"_")) }
+// FileKey returns the name of the service in its stack's file.
+func (t Task) FileKey() string { return cmp.Or(t.Key, strings.TrimPrefix(t.Service, t.Stack+"_")) }
 
 // number returns the number of the replica. A global service has no slots, and a job counts them from 0.
 func (t Task) number() string { return strconv.FormatUint(max(t.Slot, 1), 10) }
@@ -39,7 +40,7 @@ func (t Task) Name() string {
 	if t.Stack == "" {
 		return ""
 	}
-	return t.Stack + "-" + t.key() + "-" + t.number()
+	return t.Stack + "-" + t.FileKey() + "-" + t.number()
 }
 
 // Labels returns the labels to show in addition to the container's own.
@@ -47,7 +48,7 @@ func (t Task) Labels(own map[string]string) map[string]string {
 	if t.Stack == "" {
 		return nil
 	}
-	labels := map[string]string{labelProject: t.Stack, labelService: t.key(), labelNumber: t.number()}
+	labels := map[string]string{labelProject: t.Stack, labelService: t.FileKey(), labelNumber: t.number()}
 	// The user's own values stay, but not those that Docker Compose has built into the image.
 	if own[labelVersion] == "" {
 		maps.DeleteFunc(labels, func(name, _ string) bool { return own[name] != "" })

@@ -29,11 +29,11 @@ type Mark struct {
 
 // Mark returns the mark of a replica's task. target is "" for a named volume.
 func (t Task) Mark(id ID, target string, created time.Time) Mark {
-	return Mark{Stack: t.Stack, Key: t.key(), Replica: id, Target: target, Used: created.UnixMilli()}
+	return Mark{Stack: t.Stack, Key: t.FileKey(), Replica: id, Target: target, Used: created.UnixMilli()}
 }
 
 // Is reports whether a task belongs to a service of that name in its stack's file.
-func (t Task) Is(key string) bool { return t.Stack != "" && t.key() == key }
+func (t Task) Is(key string) bool { return t.Stack != "" && t.FileKey() == key }
 
 // Check returns an error if no task can have written the mark.
 func (m Mark) Check() error {

@@ -239,12 +239,20 @@ func TestContainersOnTheLAN(t *testing.T) {
 	s.await("the fixed address answers", lanWeb, func(host string) bool { return host == "fixed" })
 	d.Docker("restart", "-t", "0", "fixed") // a jail that has served is dying for a while
 	s.await("it answers after a restart", lanWeb, anyAnswer)
-	d.Refused("is in use", "run", "--rm", "--network", "lan", "--ip", lanWeb, "app:1", "true")
+	d.Refused("is in use by container "+d.Docker("ps", "-q", "--filter", "name=fixed"), "run", "--rm", "--network", "lan", "--ip", lanWeb, "app:1", "true")
 
 	d.Docker("service", "create", "--name", "pair", "--replicas", "2", "--network", "lan", "--update-monitor", "100ms", harness.ProbePath, harness.ProbePort, "app:1", "/app")
 	first, second := s.await("the first address of the range answers", "10.77.0.64", anyAnswer), s.await("the second answers", "10.77.0.65", anyAnswer)
 	if first == second {
 		t.Errorf("%s has both addresses", first)
+	}
+	d.Refused("is in use by task pair.", "run", "--rm", "--network", "lan", "--ip", "10.77.0.64", "app:1", "true")
+	d.ExpectSatl(0, "", "unready "+d.Running("pair")[0].ID)
+	for _, line := range []string{"status pair", "health --no-trunc pair", "service ps --no-trunc pair"} {
+		harness.Eventually(t, time.Minute, line+" says that nothing is withdrawn", func() bool {
+			out, _ := d.Satl(strings.Fields(line)...)
+			return strings.Contains(out, "clients on the LAN still reach it") && !strings.Contains(out, "withdrawn")
+		})
 	}
 	d.Docker("service", "rm", "pair")
 	d.Refused("is in use by a container", "network", "rm", "lan")

@@ -104,7 +104,7 @@ func (c candidates) keep() (pin, string, error) {
 	case digestOf(c.name) != "": // it cannot have changed
 		return kept, "", nil
 	case digestOf(kept.ref) == "" && c.node == nil: // it may have been built on a worker
-		return kept, c.unresolved("running tasks keep their image until `satl service update --force`"), nil
+		return kept, c.unresolved("running tasks keep their image until they are restarted"), nil
 	case c.strict, refused(c.failure):
 		return pin{}, "", fmt.Errorf("cannot tell whether image %s has changed: %w; to go on without the registry, %s", c.name, c.failure, withoutRegistry)
 	}

@@ -43,7 +43,7 @@ func TestChooseImage(t *testing.T) {
 		"old build tagged again":    {candidates{node: built("a", after), deployed: fromBuild}, "app:1@a", ""},
 		"replaced from elsewhere":   {candidates{node: built("a", before), deployed: fromBuild}, "app:1@b", "tag it again"},
 		"built on another manager":  {candidates{failure: denied, deployed: fromBuild}, "app:1@b", ""},
-		"built on a worker":         {candidates{failure: denied, deployed: unpinned}, "app:1", "--force"},
+		"built on a worker":         {candidates{failure: denied, deployed: unpinned}, "app:1", "until they are restarted"},
 		"pulled by its task":        {candidates{node: pulled("b", after), deployed: unpinned}, "app:1", ""},
 		"pulled again":              {candidates{node: pulled("c", after), deployed: unpinned}, "app:1@c", ""},
 		"new, and no digest wanted": {candidates{node: pulled("a", before)}, "app:1", ""},

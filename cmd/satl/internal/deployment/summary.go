@@ -54,7 +54,7 @@ func (w *deployWatch) summarize(ctx context.Context) error {
 				summary.Add("  log:  ", line)
 			}
 			if p.Advice != "" {
-				summary.Add("  try:  ", p.Advice)
+				summary.AddAdvice("  try:  ", p.Advice)
 			}
 		}
 	}

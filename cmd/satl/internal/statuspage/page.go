@@ -54,6 +54,11 @@ func (p *Page) AddAtMost(n int, label, text string) {
 	p.Lines = append(p.Lines, display.Wrap(label, text, p.Width, n)...)
 }
 
+// AddAdvice is like Add for advice, whose YAML gets a line for each key.
+func (p *Page) AddAdvice(label, advice string) {
+	p.Lines = append(p.Lines, display.WrapAdvice(label, advice, p.Width)...)
+}
+
 // Cut returns as much of the page as fits on its screen.
 func (p Page) Cut() Page {
 	if !p.fits() {

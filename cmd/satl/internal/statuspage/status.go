@@ -184,7 +184,7 @@ func (p *Page) AddNotes(notes []satl.Note) {
 	for _, n := range notes {
 		p.Add("note: ", n.Text)
 		if n.Advice != "" {
-			p.Add("  try:   ", n.Advice)
+			p.AddAdvice("  try:   ", n.Advice)
 		}
 	}
 }
@@ -205,7 +205,7 @@ func (p *Page) addBriefly(problem *satl.Problem, level detail) {
 	case level == shortAdvice:
 		p.AddAtMost(1, "  try: ", problem.Advice)
 	default:
-		p.Add("  try: ", problem.Advice)
+		p.AddAdvice("  try: ", problem.Advice)
 	}
 }
 
@@ -279,7 +279,7 @@ func (p *Page) AddProblem(problem *satl.Problem) {
 		p.Add("  log:   ", line)
 	}
 	if problem.Advice != "" {
-		p.Add("  try:   ", problem.Advice)
+		p.AddAdvice("  try:   ", problem.Advice)
 	}
 }
 
