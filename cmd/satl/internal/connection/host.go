@@ -23,6 +23,8 @@ import (
 	"github.com/docker/docker/client"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"satld/cmd/satl/internal/output"
 )
 
 // Environment variables that select the daemon, in this order, unless a flag does.
@@ -154,7 +156,7 @@ func NewContextUse(docker command.Cli, complete cobra.CompletionFunc) *cobra.Com
 			}
 			for _, name := range []string{EnvHost, EnvContext, EnvDockerHost} {
 				if os.Getenv(name) != "" {
-					fmt.Fprintf(docker.Err(), "WARNING: %s is set, and overrides the context\n", name)
+					output.PrintLine(docker.Err(), "WARNING: %s is set, and overrides the context", name)
 				}
 			}
 			_, err := fmt.Fprintln(docker.Out(), args[0])

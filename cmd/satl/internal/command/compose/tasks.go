@@ -24,9 +24,9 @@ import (
 	"satld/cmd/satl/internal/cmdtree"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/deployment"
+	"satld/cmd/satl/internal/output"
 	"satld/cmd/satl/internal/taskview"
 	"satld/internal/model/facts"
-	"satld/internal/util/escape"
 )
 
 // newComposeLogs returns `satl compose logs`, which runs `service logs` for several services at once.
@@ -55,7 +55,7 @@ func newComposeLogs(docker command.Cli, project inProject, file *pflag.Flag) *co
 		}
 		for _, s := range services {
 			if facts.IsScaledToZero(&s.Spec) {
-				fmt.Fprintf(docker.Err(), "WARNING: %s is stopped, so its tasks and their logs are gone\n", escape.Line(s.Spec.Name))
+				output.PrintLine(docker.Err(), "WARNING: %s is stopped, so its tasks and their logs are gone", s.Spec.Name)
 			}
 		}
 		var marked *taskview.Logs

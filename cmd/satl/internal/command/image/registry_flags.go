@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"satld/cmd/satl/internal/cmdtree"
+	"satld/cmd/satl/internal/output"
 )
 
 // loginFlags are SatL's credentials for one command. Nothing stores them.
@@ -74,7 +75,7 @@ func addStoreFlags(f *pflag.FlagSet) {
 func warnOfStoreFlags(f *pflag.FlagSet, stderr io.Writer) {
 	for name, value := range stores {
 		if f.Lookup(name).Value.String() != value {
-			fmt.Fprintf(stderr, "WARNING: --%s has no effect: the daemon keeps images and its build cache in its state directory\n", name)
+			output.PrintLine(stderr, "WARNING: --%s has no effect: the daemon keeps images and its build cache in its state directory", name)
 		}
 	}
 }

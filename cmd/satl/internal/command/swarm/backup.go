@@ -15,6 +15,7 @@ import (
 
 	"satld/api/satl"
 	"satld/cmd/satl/internal/apiclient"
+	"satld/cmd/satl/internal/output"
 	"satld/internal/util/textfile"
 )
 
@@ -70,13 +71,13 @@ func readPassphrase(docker command.Streams, file string) (string, error) {
 		return "", fmt.Errorf("read the passphrase in %s: %w", file, err)
 	}
 	if guess := textfile.Guess(head); guess != "" {
-		fmt.Fprintf(docker.Err(), "WARNING: %s: %s\n", file, guess)
+		output.PrintLine(docker.Err(), "WARNING: %s: %s", file, guess)
 	}
 	if line == "" {
 		return "", fmt.Errorf("the first line of %s is empty: want a passphrase", file)
 	}
 	if line != strings.TrimSpace(line) {
-		fmt.Fprintln(docker.Err(), "WARNING: the passphrase begins or ends with white space, which a restore needs too")
+		output.PrintLine(docker.Err(), "WARNING: the passphrase begins or ends with white space, which a restore needs too")
 	}
 	return line, nil
 }
