@@ -64,6 +64,9 @@ func TestAvailabilityInChromium(t *testing.T) {
 	b.shows("single", `words.includes("0/1") && row.querySelector(".line .down") && /^\d\d?\.\d\d % down/.test(share)`)
 	b.shows("web", `share == "100 %"`)
 
+	create("shop_api", "--label", "com.docker.stack.namespace=shop", "--restart-delay", "1s", "app:1", "true")
+	b.await("advice keeps the lines of its YAML", `/^services:\n  api:\n    \w/.test(document.querySelector("#problems .advice + pre")?.innerText)`)
+
 	for _, scheme := range []string{"light", "dark"} {
 		media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}
 		if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, media); err != nil {
