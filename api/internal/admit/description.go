@@ -41,10 +41,14 @@ func (k *Checker) NewDescription(next *api.ServiceSpec, current *api.Service) st
 }
 
 func (k *Checker) describe(spec *api.ServiceSpec, seen traits.Seen) string {
+	return k.traitsOf(spec, seen).String()
+}
+
+func (k *Checker) traitsOf(spec *api.ServiceSpec, seen traits.Seen) traits.Description {
 	onHost := slices.ContainsFunc(spec.Task.Networks, func(at *api.NetworkAttachmentConfig) bool { return k.isHostNetwork(at.Target) })
 	image, _ := imageConfig(spec.Task.GetContainer().Image, k.Images)
 	seen.ImageVolumes, seen.HostNetwork = slices.Collect(maps.Keys(image.Volumes)), onHost
-	return traits.Describe(traits.FromStore(spec), seen).String()
+	return traits.Describe(traits.FromStore(spec), seen)
 }
 
 func (k *Checker) isHostNetwork(ref string) bool {

@@ -84,24 +84,31 @@ func (h *Handler) preview(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := h.Writer.Prepare(admitted, current, "", ""); err != nil {
+	preview, err := h.previewOf(admitted, current)
+	if err != nil {
 		return err
+	}
+	return httpx.WriteJSON(w, http.StatusOK, preview)
+}
+
+// previewOf returns what writing an admitted spec would change.
+func (h *Handler) previewOf(admitted *api.ServiceSpec, current *api.Service) (satl.Preview, error) {
+	admitted = admitted.Copy()
+	if err := h.Writer.Prepare(admitted, current, "", ""); err != nil {
+		return satl.Preview{}, err
 	}
 	// On its way to the store, a spec loses its empty lists and maps.
 	encoded, err := admitted.Marshal()
 	if err != nil {
-		return err
+		return satl.Preview{}, err
 	}
 	next := new(api.ServiceSpec)
 	if err := next.Unmarshal(encoded); err != nil {
-		return err
+		return satl.Preview{}, err
 	}
-	var restarts bool
-	h.Cluster.Store().View(func(tx store.ReadTx) { restarts = orchestrator.Replaces(tx, current, next) })
-	return httpx.WriteJSON(w, http.StatusOK, satl.Preview{
-		Changes:  append([]string{}, revision.Changes(&current.Spec, next)...),
-		Restarts: restarts,
-	})
+	preview := satl.Preview{Changes: append([]string{}, revision.Changes(&current.Spec, next)...)}
+	h.Cluster.Store().View(func(tx store.ReadTx) { preview.Restarts = orchestrator.Replaces(tx, current, next) })
+	return preview, nil
 }
 
 // rollBack returns a service to one of its revisions. It keeps its number of replicas.

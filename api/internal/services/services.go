@@ -368,7 +368,7 @@ func (h *Handler) stackWarnings(w http.ResponseWriter, r *http.Request) error {
 		}
 		specs, warnings = append(specs, next), append(warnings, own...)
 	}
-	out := h.effectsOf(specs, stack.Remove)
+	out := h.effectsOf(stack.Services, specs, stack.Remove)
 	out.Warnings = append(out.Warnings, warnings...)
 	return httpx.WriteJSON(w, http.StatusOK, out)
 }

@@ -81,7 +81,7 @@ func (h *Handler) admitStack(ctx context.Context, stack string, in satl.DeploySt
 			return out, fmt.Errorf("service %s: %w", s.Spec.Name, err)
 		}
 	}
-	out = h.effectsOf(specs, in.Remove)
+	out = h.effectsOf(declared, specs, in.Remove)
 	recreated, err := h.recreateDeleted(ctx, in.Missing)
 	if err != nil {
 		return out, err
@@ -98,15 +98,20 @@ func (h *Handler) admitStack(ctx context.Context, stack string, in satl.DeploySt
 }
 
 // effectsOf returns what a deploy means for the data and the updates of its services. It compares with the stored ones.
-func (h *Handler) effectsOf(specs []*api.ServiceSpec, removed []string) satl.StackWarnings {
+func (h *Handler) effectsOf(declared []swarm.ServiceSpec, specs []*api.ServiceSpec, removed []string) satl.StackWarnings {
 	out := satl.StackWarnings{Warnings: []string{}, Descriptions: map[string]string{}}
 	for _, name := range removed {
 		if old := h.serviceNamed(name); old != nil {
 			out.Warnings = append(out.Warnings, h.Admit.UnnamedWarnings(h.renamed(old, specs), old)...)
 		}
 	}
-	for _, spec := range specs {
+	for i, spec := range specs {
 		current := h.serviceNamed(spec.Annotations.Name)
+		if gap := h.Admit.GapWarning(&declared[i], spec, current); gap != "" {
+			if preview, err := h.previewOf(spec, current); err == nil && preview.Restarts { // else the write reports the error
+				out.Warnings = append(out.Warnings, gap)
+			}
+		}
 		out.Warnings = append(out.Warnings, h.Admit.UnnamedWarnings(spec, current)...)
 		if text := h.Admit.NewDescription(spec, current); text != "" {
 			out.Descriptions[spec.Annotations.Name] = text

@@ -5,6 +5,7 @@ package services
 import (
 	"flag"
 	"fmt"
+	"net"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -111,5 +112,63 @@ func TestDeployOnATerminal(t *testing.T) {
 	screen.Await(`^node  shutdown  \d+ running; (load balancers get notice|other nodes take over), waiting \d+ of \d+ s$`)
 	if text := ends(t, screen, 0, ""); text != "this node is shut down: the machine can be stopped\n" {
 		t.Errorf("after the shutdown:\n%s", text)
+	}
+}
+
+func TestWarningsOnATerminal(t *testing.T) {
+	harness.Parallel(t)
+	d := harness.Loaded(t)
+	taken, err := net.Listen("tcp", ":0") //nolint:gosec // the test has a network of its own
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	const project = `name: shop
+services:
+  web: {image: "app:%d", pull_policy: never, ports: ["%d:80"], labels: {satl.health.http: /health}, deploy: {update_config: {%s}}}
+`
+	write := func(version, port int, update string) {
+		harness.WriteFile(t, filepath.Join(d.Dir, "compose.yaml"), fmt.Sprintf(project, version, port, update))
+	}
+	warning := func(args ...string) string {
+		screen := d.SatlOnTerminal(args...)
+		text := ends(t, screen, 0, "")
+		if strings.Contains(text, "WARNING") != screen.Last().Shows(terminal.Yellow, "WARNING:") {
+			t.Errorf("a warning does not stand out:\n%s", text)
+		}
+		_, text, _ = strings.Cut(strings.Join(strings.Fields(text), " "), "WARNING: ")
+		return text
+	}
+	const gap, advice = "any request to it fails", "satl.preset"
+	free := int(testutil.FreePort(t))
+	write(1, free, "")
+	if got := warning("compose", "up"); strings.Contains(got, gap) {
+		t.Errorf("the first deploy warns: %s", got)
+	}
+	if got := warning("compose", "up"); strings.Contains(got, gap) {
+		t.Errorf("a deploy without a change warns: %s", got)
+	}
+	write(2, free, "order: stop-first")
+	if got := warning("compose", "up", "--dry-run"); strings.Contains(got, gap) {
+		t.Errorf("a chosen order gets a warning: %s", got)
+	}
+	write(2, free, "")
+	if got := warning("compose", "up", "--dry-run", "--preset", "production"); strings.Contains(got, gap) {
+		t.Errorf("the preset gets a warning: %s", got)
+	}
+	for _, flag := range []string{"--dry-run", "--wait"} {
+		if got := warning("compose", "up", flag); !strings.Contains(got, gap) || !strings.Contains(got, advice) {
+			t.Errorf("up %s does not name the preset: %s", flag, got)
+		}
+	}
+
+	port := taken.Addr().(*net.TCPAddr).Port
+	if got := warning("service", "create", "-d", "--no-resolve-image", "--name", "other", "-p", fmt.Sprint(port, ":80"), "--health-http", "/health", "app:1"); !strings.Contains(got, fmt.Sprint(port)) {
+		t.Errorf("service create does not warn of the port: %s", got)
+	}
+	d.Docker("service", "rm", "other")
+	write(2, port, "order: stop-first")
+	if got := warning("compose", "up", "-d"); !strings.Contains(got, fmt.Sprint("port ", port)) {
+		t.Errorf("up does not warn of the port: %s", got)
 	}
 }
