@@ -5,6 +5,7 @@ package diagnosis
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
@@ -76,7 +77,7 @@ func (in Input) stepOf(t *api.Task, canaries *satl.Canaries) satl.Step {
 		return satl.Step{Kind: satl.StepNode, Since: created(t)}
 	case state == api.TaskStatePreparing && condition.Of(t).Cause == condition.GettingImage:
 		return satl.Step{Kind: satl.StepImage, Since: created(t)}
-	case prepared(t):
+	case prepared(t) && in.Now.Sub(entered(t)) >= time.Second: // most tasks pass through this state
 		return satl.Step{Kind: satl.StepTurn, Since: entered(t)}
 	}
 	return satl.Step{Kind: satl.StepStart, Since: loop.Later(created(t), orchestrator.StartedAt(t))}
