@@ -98,7 +98,10 @@ func (c brokenProject) cure(p *adviceProject) {
 		p.up()
 		p.set(c.web)
 	}
-	printed := p.up("--detach")
+	printed, code := p.compose("up", "--resolve-image", "never", "--detach")
+	if code != 0 && !strings.Contains(printed, c.says) { // on a busy machine, it can break before `up` has seen it start
+		t.Fatalf("up: exit code %d\n%s", code, printed)
+	}
 	if c.provoke != nil {
 		c.provoke(p)
 	}
