@@ -53,20 +53,20 @@ func defaultsTable() [][]string {
 func limitsTable() [][]string {
 	return [][]string{
 		{"Limit", "Value", "Meaning"},
-		{"shortest duration", human(MinDuration), "0 is the default; anything else below is refused"},
-		{"results kept", fmt.Sprint(MaxLog), "State.Health.Log"},
-		{"output kept", fmt.Sprintf("%d bytes", probe.MaxOutput), "of each result"},
-		{"output in a task's error", fmt.Sprintf("%d bytes", ReasonOutput), "service ps --no-trunc"},
-		{"body that a condition sees", fmt.Sprintf("%d KiB", probe.MaxMatch>>10), "its beginning, after decompression"},
+		{"shortest duration", human(MinDuration), "the shortest time that a probe's setting accepts. 0 selects the setting's default"},
+		{"results kept", fmt.Sprint(MaxLog), "the latest results, which inspect shows in State.Health.Log"},
+		{"output kept", fmt.Sprintf("%d bytes", probe.MaxOutput), "how much of a probe's output each result keeps"},
+		{"output in a task's error", fmt.Sprintf("%d bytes", ReasonOutput), "how much of a probe's output service ps --no-trunc shows"},
+		{"body that a condition sees", fmt.Sprintf("%d KiB", probe.MaxMatch>>10), "a condition sees only this much of the start of a response's body, after decompression"},
 		{"text or regular expression of a condition", fmt.Sprintf("%d bytes", maxText), fmt.Sprintf("an expression compiles to at most %d instructions, about one for each character with counts written out", maxPatternSize)},
-		{"CA file", fmt.Sprintf("%d MiB", probe.MaxCA>>20), "read for each probe"},
-		{"gRPC response", fmt.Sprintf("%d KiB", probe.MaxMessage>>10), "its message, and its header"},
-		{"commands being started", fmt.Sprint(DefaultSlots), "at a time, on one node; waiting for a turn is not a failure"},
-		{"other probes being started", fmt.Sprint(DefaultLightSlots), "HTTP, gRPC, TCP and file, at a time, on one node"},
-		{"turn", human(SlotLimit), "a start that takes longer continues, but no longer delays others"},
-		{"late", human(LateAfter), "a probe that has been due for so long and does not run yet"},
-		{"set-up", human(probe.SetupLimit), "until the probe's process runs; not part of the timeout"},
-		{"kill", human(KillLimit), "until a killed probe has ended; after that it counts as a failure"},
+		{"CA file", fmt.Sprintf("%d MiB", probe.MaxCA>>20), "the largest file that satld accepts. It reads the file again for each probe"},
+		{"gRPC response", fmt.Sprintf("%d KiB", probe.MaxMessage>>10), "applies to the response's message, and to its header"},
+		{"commands being started", fmt.Sprint(DefaultSlots), "how many command probes one node starts at a time. Further probes wait, which does not count as a failure"},
+		{"other probes being started", fmt.Sprint(DefaultLightSlots), "how many HTTP, gRPC, TCP and file probes one node starts at a time"},
+		{"slow start of a probe", human(SlotLimit), "if a probe takes longer to start, it continues, but no longer counts toward the two limits above"},
+		{"delay of a probe", human(LateAfter), "a probe is reported as late if it has been due for this long, and does not run yet"},
+		{"set-up of a probe", human(probe.SetupLimit), "how long satld may take to start the probe's process. This time is not part of the probe's timeout"},
+		{"exit of a killed probe", human(KillLimit), "how long satld waits for a killed probe to exit. After that, the probe counts as failed"},
 	}
 }
 

@@ -46,7 +46,7 @@ func TestDocsListTheLabels(t *testing.T) {
 			{healthcheck.LabelFailOpen, "true", "while no task is healthy, all running tasks [get traffic](health/traffic.md)"},
 			{healthcheck.LabelAppHealth, "true", "published ports [avoid the nodes](health/applications.md#keep-traffic-from-an-unhealthy-node) on which the service's application is unhealthy"},
 			{healthcheck.LabelEject, "true", "a failing task [leaves traffic](health/broken-tasks.md#ejection) before its probe has found it unhealthy; unset: the cluster's setting applies"},
-			{healthcheck.LabelKeepConnections, "true", "a withdrawn task keeps its [open connections and its address](health/broken-tasks.md#open-connections)"},
+			{healthcheck.LabelKeepConnections, "true", "a task that is taken out of traffic keeps its [open connections and its address](health/broken-tasks.md#open-connections)"},
 			{healthcheck.LabelReplaceParallelism, "1", "how many unhealthy tasks are [replaced](health/replacement.md) at a time; unset: all, or few with the preset or fail-open"},
 			{healthcheck.LabelRequires, "db,cache", "failures [do not count](health/required-services.md) while one of these services is down. It also works as a container label"},
 			{orchestrator.LabelMaxDelay, "5m", "the restart delay [doubles](health/replacement.md) with each failure in a row, up to this time, which can be at most " + maxBackoff.String()},
@@ -70,12 +70,12 @@ func TestDocsListTheLabels(t *testing.T) {
 			{orchestrator.LabelRebalance, "true", "[moves tasks](scheduling.md#moving-tasks-back-to-a-node) to nodes that have fewer of the service's tasks"},
 		},
 		"nodes": {
-			{swarmspec.ReadyLabel, "false", "[withdraws](api.md#ready) all tasks of the node from traffic"},
+			{swarmspec.ReadyLabel, "false", "takes all tasks of the node [out of traffic](api.md#ready)"},
 			{orchestrator.LabelDrainDeadline, "20m", "the time after which a [drain](scheduling.md#drains) stops the tasks that are left"},
 		},
 		"volumes": {
 			{volume.LabelSchedule, "hourly:24,daily:7", "the schedule of [snapshots](volumes.md#snapshots)"},
-			{volume.LabelBefore, "sync", "a shell command that runs in the volume's containers before each snapshot, clone and export. If the command fails, satld makes no copy"},
+			{volume.LabelBefore, "sync", "a shell command that runs in the volume's containers before each snapshot, clone and export. If the command fails, satld does not make the copy"},
 			{volume.LabelAfter, "rm /tmp/frozen", "a shell command that runs afterwards, even if the snapshot has failed"},
 			{volume.LabelTimeout, "1m", "the time limit of each command; unset: " + volume.DefaultHookTimeout.String()},
 			{volume.PlacementLabel, volume.PlaceAnywhere, "tasks do not [return to the volume's node](scheduling.md#tasks-and-their-volumes). Use it for caches"},
