@@ -146,6 +146,60 @@ func TestLinesOfLoadErrors(t *testing.T) {
 	}
 }
 
+func TestNextSteps(t *testing.T) {
+	const db = "  db: {image: a}\n"
+	for text, want := range map[string]string{
+		"    volumes: [data:/d]\n":                                  "at the end of the file:\n  volumes:\n    data: {}\n",
+		"    volumes: [data:/d]\nvolumes: {date: {}}\n":             "Did you mean date? To declare data, add it in the section volumes at compose.yaml:5",
+		"    networks: [back]\n":                                    "\n  networks:\n    back: {}",
+		"    secrets: [pw]\n":                                       "\n  secrets:\n    pw:\n      file: ./pw.txt",
+		"    configs: [c]\n":                                        "\n  configs:\n    c:\n      file: ./c.conf",
+		"    depends_on: [dbb]\n" + db:                              "Did you mean db? The file has these services: db, web.",
+		"    depends_on: [db]\n  db: {image: a, profiles: [p]}\n":   "add --profile",
+		"    depends_on: [db]\n  db: {image: a, depends_on: [web]}": "remove one of these",
+		"  db: {user: a}\n":                                         "\n    db:\n      image: ",
+		"    zzzzzz: 1\n":                                           "remove it, or begin its name with x-",
+		"    ports: 80:80\n":                                        "\n  ports:\n    - \"80:80\"",
+		"    environment: A=b\n":                                    "\n  environment:\n    A: \"b\"",
+		"    user: [a]\n":                                           "Write one value",
+		"volumes: [data]\n":                                         "without the dash",
+		"    deploy: {replicas: many}\n":                            "Write a number",
+		"    init: maybe\n":                                         "true or false",
+		"    ports: ['80:http']\n":                                  `"8080:80"`,
+		"    ports:\n      - 80: 80\n":                              `"8080:80"`,
+		"    stop_grace_period: 10\n":                               "30s",
+		"    healthcheck: {interval: 5 sec}\n":                      "30s",
+		"    healthcheck: {test: [curl]}\n":                         "Begin the list with CMD",
+		"    mem_limit: 1 gig\n":                                    "512M",
+		"    deploy: {resources: {limits: {memory: 512}}}\n":        "512M",
+		"    env_file: no.env\n":                                    "required: false",
+	} {
+		p, _, err := load(t, Options{}, files{base: web + text})
+		if err == nil {
+			err = p.Invalid
+		}
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%sgot  %v\nwant %s", text, err, want)
+		}
+	}
+}
+
+func TestNextStepsOfRefusals(t *testing.T) {
+	p, _, err := load(t, Options{}, files{base: web + "    labels:\n      a: b\n      satl.health.http: /\n"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const noPort = "services.web.labels: label satl.health.http.port is needed. Give satl.health.http a port:"
+	for refusal, want := range map[string]string{
+		noPort + " `services: {web: {labels: {a: b}}}`": "compose.yaml:6: " + noPort + "\n  services:\n    web:\n      labels:\n        a: b",
+		`service web: undefined network "back"`:         "\n  networks:\n    back: {}",
+	} {
+		if got := p.Locate(errors.New(refusal)).Error(); !strings.HasSuffix(got, want) {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+	}
+}
+
 func TestLinesOfRefusals(t *testing.T) {
 	const labels = web + "    labels:\n      a: b\n"
 	for _, c := range []struct {

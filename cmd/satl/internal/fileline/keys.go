@@ -78,5 +78,5 @@ func (s search) advice(below []node) string {
 	case len(homes) == 1:
 		return ": it belongs under " + strings.TrimRight(homes[0], ".[]*")
 	}
-	return ""
+	return ": remove it, or begin its name with x- to keep it as a note"
 }

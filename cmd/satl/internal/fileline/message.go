@@ -12,6 +12,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"satld/internal/model/reason"
+	"satld/internal/model/remedy"
 )
 
 // located is an error that has all the lines that it can get.
@@ -53,26 +54,36 @@ func (f *Files) OfDeploy(err error) error {
 	if text == first {
 		return err
 	}
+	if len(remedy.Unfold(text)[0].YAML) > 0 {
+		text = strings.Join(remedy.Lines(text), "\n")
+	}
 	return located{err, text + strings.TrimPrefix(err.Error(), first)}
 }
 
 func (f *Files) locate(message string, unmerged, loading bool) string {
 	subject, ok := reason.SubjectOf(message)
-	if !ok || len(f.given) == 0 {
+	switch {
+	case len(f.given) == 0, !ok && !loading:
 		return message
+	case !ok:
+		return message + f.nextStep(message, node{})
 	}
 	s := search{f, subject, unmerged || subject.Interpolating}
 	if service, ok := s.outdentedKey(); ok && loading {
 		return service.at() + ": " + service.name() + " is read as the name of a service: if it is a key of the service above, indent it like the other keys"
 	}
 	n, ok := s.find()
+	step := ""
+	if kind, _ := reason.MistakeOf(message); loading || kind.IsUndeclared() { // the daemon's refusals have their own
+		step = f.nextStep(message, n)
+	}
 	if !ok {
-		return message + s.advice(nil)
+		return message + s.advice(nil) + step
 	}
 	if isEmpty := n.isScalar() && n.value.ShortTag() == "!!null"; isEmpty && subject.File != "" && !subject.Unknown {
 		return n.at() + ": " + subject.Text + ", but it is empty: indent the lines that belong to it, or remove it"
 	}
-	return n.at() + ": " + subject.Text + s.advice(n.children())
+	return n.at() + ": " + subject.Text + s.advice(n.children()) + step
 }
 
 var variableName = regexp.MustCompile(`\w+`)

@@ -105,6 +105,8 @@ func (c *Context) useDir(path string, stdin io.Reader) error {
 	return nil
 }
 
+const buildFiles = "Satlfile, Dockerfile or Containerfile"
+
 // findBuildFile returns the default build file of a directory.
 func findBuildFile(dir string) (string, error) {
 	for _, name := range []string{"Satlfile", "Dockerfile", "dockerfile", "Containerfile"} {
@@ -113,5 +115,5 @@ func findBuildFile(dir string) (string, error) {
 			return file, nil
 		}
 	}
-	return "", fmt.Errorf("cannot read build file: %s has no Satlfile, Dockerfile or Containerfile: name one with -f", dir)
+	return "", fmt.Errorf("cannot read build file: %s has no %s: name one with -f", dir, buildFiles)
 }

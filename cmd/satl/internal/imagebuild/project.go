@@ -4,9 +4,12 @@ package imagebuild
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"os"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -43,7 +46,31 @@ func RecipesOf(images []projectimage.Image) (recipes []projectimage.Recipe, _ er
 			return nil, fmt.Errorf("services.%s.build: another service builds image %s differently: give each its own image", image.Service, image.Name)
 		}
 	}
+	for _, r := range recipes {
+		if err := checkContext(r); err != nil {
+			i := slices.IndexFunc(images, func(image projectimage.Image) bool { return image.Name == r.Tags[0] })
+			return nil, fmt.Errorf("services.%s.build: %w", images[i].Service, err)
+		}
+	}
 	return recipes, nil
+}
+
+// checkContext finds a wrong path before the first build, and in the terms of the file instead of those of `satl build`.
+func checkContext(r projectimage.Recipe) error {
+	if !filepath.IsAbs(r.Context) { // a URL
+		return nil
+	}
+	if info, err := os.Stat(r.Context); errors.Is(err, os.ErrNotExist) || err == nil && !info.IsDir() {
+		return fmt.Errorf("there is no directory %s\nName the directory that has the Dockerfile. Its path starts at the Compose file, as in 'build: .'", r.Context)
+	}
+	if r.File == "" {
+		if _, err := findBuildFile(r.Context); err != nil {
+			return fmt.Errorf("%s has no %s\nAdd one, or name the file with the key dockerfile under build", r.Context, buildFiles)
+		}
+	} else if _, err := os.Stat(r.File); r.File != "-" && errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("there is no file %s\nCorrect the key dockerfile, whose path starts at the context", r.File)
+	}
+	return nil
 }
 
 // BuildAll builds the images in order, and stops at the first failure.
