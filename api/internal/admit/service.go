@@ -170,11 +170,11 @@ func admitHealth(spec *swarm.ServiceSpec, images Images) (Result, error) {
 		a.Published = healthcheck.PublishedText(ports)
 		c.Healthcheck, a.Applied = healthcheck.TightenSpec(c.Healthcheck, c.Labels)
 	}
-	probe, err := EffectiveProbe(spec)
-	if err != nil {
-		return Result{}, err
-	}
 	image, known := imageConfig(c.Image, images)
+	probe, err := healthcheck.Resolve(probeSpec(spec))
+	if err != nil {
+		return Result{}, probeError(spec, err, image.ExposedPorts)
+	}
 	if inherits := probeSpec(spec).Inherits(); inherits && known {
 		probe = withImage(spec, image.Healthcheck, probe)
 	} else {

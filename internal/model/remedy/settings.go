@@ -22,6 +22,7 @@ const (
 	StartLimit
 	ReadyTCP
 	ReadyHTTP
+	ReadyPort
 	ReadyPass
 	ReadyStartLimit
 	Requires
@@ -73,6 +74,7 @@ var spellings = [settingCount]spelling{
 	StartLimit:      {flag: "--health-start-limit %s", key: "labels/satl.health.start-limit"},
 	ReadyTCP:        {flag: "--ready-tcp %s", key: "labels/satl.ready.tcp"},
 	ReadyHTTP:       {flag: "--ready-http %s", key: "labels/satl.ready.http"},
+	ReadyPort:       {flag: "--ready-port %s", key: "labels/satl.ready.http.port"},
 	ReadyPass:       {flag: "--ready-pass %s", key: "labels/satl.ready.http.pass"},
 	ReadyStartLimit: {flag: "--ready-start-limit %s", key: "labels/satl.ready.start-limit"},
 	Requires:        {flag: "--health-requires %s", key: "deploy/labels/satl.health.requires"},

@@ -21,7 +21,8 @@ func TestRefusalsHaveTheirLine(t *testing.T) {
 		ofService + "satl.schedule: '@daily'":                "services.web.deploy.labels: label satl.schedule requires mode",
 		ofContainer + "satl.traffic.drain: 5s":               "move it from labels to deploy.labels",
 		ofContainer + "satl.health.htp: /":                   "did you mean the container label satl.health.http?",
-		ofContainer + "satl.health.tcp: eighty":              "satl.health.tcp",
+		ofContainer + "satl.health.tcp: eighty":              "services.web.labels: label satl.health.tcp",
+		ofContainer + "satl.health.http: /":                  "labels:\n        satl.health.http.port: \"8000\"",
 		"    user: a\n    logging:\n      driver: pigeon":    "no log driver named 'pigeon'",
 		"    user: a\n    init: true\n    stop_signal: SOON": "services.web.stop_signal",
 	} {

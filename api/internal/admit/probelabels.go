@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package admit
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/docker/docker/api/types/swarm"
+
+	"satld/healthcheck"
+	"satld/internal/model/remedy"
+	"satld/internal/util/fault"
+)
+
+// probeError words the refusal of a probe. In a file, a mistake in a label is not under the key healthcheck.
+func probeError(spec *swarm.ServiceSpec, err error, exposed map[string]struct{}) error {
+	wrong := new(healthcheck.FieldError)
+	if !errors.As(err, &wrong) || !strings.HasPrefix(wrong.Field, healthcheck.LabelPrefix) && !strings.HasPrefix(wrong.Field, healthcheck.ReadyPrefix) {
+		return fault.Invalid("%v", err)
+	}
+	text := err.Error()
+	if spec.Labels[stackLabel] != "" {
+		text = "label " + text[strings.Index(text, ": ")+len(": "):]
+	}
+	return under("labels", fault.Invalid("%s%s", text, completeProbe(spec, wrong.Field, likelyPort(exposed))))
+}
+
+// likelyPort returns the only TCP port that an image exposes, or else an example.
+func likelyPort(exposed map[string]struct{}) string {
+	if ports := slices.Collect(maps.Keys(exposed)); len(ports) == 1 && !strings.HasSuffix(ports[0], "/udp") {
+		return strings.TrimSuffix(ports[0], "/tcp")
+	}
+	return "8000"
+}
+
+// completeProbe returns a sentence with the labels that a probe lacks, or "" if adding some does not mend the refused one.
+func completeProbe(spec *swarm.ServiceSpec, refused, port string) string {
+	prefix, pathSetting, portSetting := healthcheck.LabelPrefix, remedy.ProbeHTTP, remedy.ProbePort
+	if strings.HasPrefix(refused, healthcheck.ReadyPrefix) {
+		prefix, pathSetting, portSetting = healthcheck.ReadyPrefix, remedy.ReadyHTTP, remedy.ReadyPort
+	}
+	probe, kind := probeSpec(spec), prefix+"http"
+	if _, secure := probe.Labels[prefix+"https"]; secure {
+		kind = prefix + "https"
+	}
+	mends := func(changes ...remedy.Change) bool {
+		tried := probe
+		tried.Labels = map[string]string{}
+		for _, c := range changes {
+			path := c.Setting.Path()
+			tried.Labels[path[len(path)-1]] = c.Value
+		}
+		maps.Copy(tried.Labels, probe.Labels)
+		_, err := healthcheck.Resolve(tried)
+		other := new(healthcheck.FieldError)
+		return err == nil || errors.As(err, &other) && prefix == healthcheck.LabelPrefix && strings.HasPrefix(other.Field, healthcheck.ReadyPrefix)
+	}
+	switch withPath, withPort := pathSetting.To("/"), portSetting.To(port); {
+	case mends(withPort):
+		return fmt.Sprintf(". Give %s the port on which the application listens, such as %s%s", kind, port, how(spec, withPort))
+	case mends(withPath):
+		return ". Name a path to probe, such as /" + how(spec, withPath)
+	case mends(withPath, withPort):
+		return ". Name a path to probe, and the port on which the application listens" + how(spec, withPath, withPort)
+	}
+	return ""
+}
