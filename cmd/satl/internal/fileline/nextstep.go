@@ -76,9 +76,13 @@ func (f *Files) declared(section string) (names []string) {
 
 // didYouMean returns a question for the name that is nearest to a misspelled one, with a space after it, or "".
 func didYouMean(name string, known []string) (question string) {
-	limit := min(maxTypos, (len(name)+1)/2)
+	limit := min(maxTypos, len(name)/2)
 	for _, other := range known {
-		if distance := levenshtein.Distance(name, other, nil); distance <= limit {
+		distance := levenshtein.Distance(name, other, nil)
+		if distance == 2 && slices.Equal(slices.Sorted(slices.Values([]byte(name))), slices.Sorted(slices.Values([]byte(other)))) {
+			distance = 1 // two letters are swapped
+		}
+		if distance <= limit {
 			question, limit = "Did you mean "+other+"? ", distance-1
 		}
 	}
