@@ -33,6 +33,10 @@ func (d Deployment) provideImages(ctx context.Context, p *compose.Project, deplo
 		case projectimage.Build:
 			toBuild, built[image.Name] = append(toBuild, image), true
 		case projectimage.UseBuilt:
+			hasFlag := d.Path != "" // `stack deploy` sets no path, and has no --build
+			if hasFlag && !built[image.Name] && !o.NoBuild && !d.Quiet && d.Docker.Out().IsTerminal() {
+				output.PrintLine(d.Docker.Out(), "Using the earlier build of %s: after a change of its code, add --build", image.Service)
+			}
 			built[image.Name] = true
 		}
 	}
