@@ -135,6 +135,7 @@ func TestComposeCommandsWithoutACluster(t *testing.T) {
 		{"pull --ignore-pull-failures", 0, []string{"WARNING: cannot pull image db:latest"}},
 		{"build", 1, []string{"builds image either:latest differently"}},
 		{"build web", 1, []string{"has no Satlfile, Dockerfile or Containerfile"}},
+		{"build web", 1, []string{"services.web.build: ", "the key dockerfile"}},
 		{"up own", 1, []string{"pull_policy forbids"}},
 		{"up --scale web=2", 1, []string{"it is global"}},
 		{"up --scale db=-1", 1, []string{"negative"}},

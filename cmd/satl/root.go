@@ -78,6 +78,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	root.Annotations = nil // links to docker's documentation
 	setGlobalFlags(root)
 	commands.AddCommands(root, container.UnixDevices{DockerCli: docker})
+	container.ExplainExec(root, docker)
 	reconnect := connection.AddHostFlag(root, docker, options)
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		if err := reconnect(); err != nil {
@@ -111,6 +112,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	escapeOutput(root, docker)
 	rebrand.Hints(root, docker)
 	compose.AcceptShortNames(root, docker)
+	compose.HintAtServices(root, docker)
 	cmdtree.Visit(root, func(c *cobra.Command) {
 		c.DisableFlagsInUseLine = true
 		delete(c.Annotations, "category-top") // docker's common commands, which are about containers

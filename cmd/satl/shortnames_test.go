@@ -100,6 +100,26 @@ func TestShortNames(t *testing.T) {
 	}
 }
 
+func TestWrongNamesGetANextStep(t *testing.T) {
+	run := besideOtherNames(t, true)
+	for line, want := range map[string]string{
+		"logs web":                        "web is a service of project shop: use `satl compose logs web`",
+		"container logs shop_web.2":       "use `satl compose logs web.2`",
+		"exec web.1 ls /":                 "use `satl compose exec web.1 ls /`",
+		"restart web.1":                   "use `satl compose restart web` for all replicas",
+		"logs api":                        "use `satl compose -p blog logs api`",
+		"compose logs wbe":                "Did you mean web? The file has these services: db, tool, web.",
+		"compose exec wbe sh":             "its services are ",
+		"compose stop web.1":              "all replicas of a service, so name web",
+		"compose exec --index 2 web.1 sh": "contradict",
+		"service versions wbe":            "Project shop has these services: blog, db, edge, web",
+	} {
+		if output, _ := run(line); !strings.Contains(output, want) {
+			t.Errorf("satl %s prints\n%swant %s", line, output, want)
+		}
+	}
+}
+
 func TestShortNamesWithoutALeader(t *testing.T) {
 	if _, asked := besideOtherNames(t, false)("status web"); !strings.Contains(asked, "service=shop_web") {
 		t.Errorf("satl status web asks %s", asked)

@@ -71,6 +71,16 @@ func TestSatlCompose(t *testing.T) {
 	compose(7, "secret\nsecret hello1770\n0 77\nattempts:4", "exec", "-T", "--index", "1", "web", "sh", "-c",
 		"echo $PASSWORD; cat /run/secrets/pw /motd; stat -c %a /scratch; id -G; grep -o attempts:4 /etc/resolv.conf; exit 7")
 	compose(1, "shop_web.2 has no running container", "exec", "--index", "2", "web", "true")
+	compose(1, "shop_web.2 has no running container", "exec", "web.2", "true")
+	compose(127, "The image has no zsh: use sh", "exec", "web.1", "zsh")
+	if out := compose(127, "not found", "exec", "shop_web.1", "sh", "-c", "zsh"); strings.Contains(out, "The image") {
+		t.Errorf("a shell that has run gets advice: %s", out)
+	}
+	d.ExpectSatl(127, "The image has no zsh", "exec "+d.Tasks("shop_web")[0].Status.ContainerStatus.ContainerID+" zsh")
+	compose(0, "| web is up", "logs", "web.1")
+	compose(1, "no container of web.2", "logs", "web.2")
+	compose(0, "shop_web.1", "ps", "web.1")
+	compose(0, "", "cp", "web.1:/motd", t.TempDir())
 	if out := compose(0, "| db is up", "logs"); !strings.Contains(out, "| web is up") {
 		t.Errorf("logs lack web: %s", out)
 	}

@@ -32,7 +32,11 @@ func newComposeCopy(docker command.Cli, project inProject) *cobra.Command {
 		if (fromService == "") == (toService == "") {
 			return errors.New("exactly one of the two paths must begin with SERVICE and a colon")
 		}
-		here, elsewhere, err := replicasToCopy(cmd.Context(), deployment.DeployedProject(docker, source.Name), cmp.Or(fromService, toService), int(*index))
+		named, err := readTarget(cmd.Context(), docker, source.Name, cmp.Or(fromService, toService), uint(*index))
+		if err != nil {
+			return err
+		}
+		here, elsewhere, err := replicasToCopy(cmd.Context(), deployment.DeployedProject(docker, source.Name), named)
 		if err != nil {
 			return err
 		}
@@ -57,19 +61,15 @@ func newComposeCopy(docker command.Cli, project inProject) *cobra.Command {
 	return cmd
 }
 
-// replicasToCopy returns the replicas of a service that have a container, at least one. Slot 0 selects all.
-func replicasToCopy(ctx context.Context, p lifecycle.Project, service string, slot int) (here, elsewhere []lifecycle.Task, _ error) {
-	replicas, err := p.Only([]string{service}).Replicas(ctx)
+// replicasToCopy returns the replicas of a service that have a container, at least one.
+func replicasToCopy(ctx context.Context, p lifecycle.Project, named target) (here, elsewhere []lifecycle.Task, _ error) {
+	replicas, err := p.Only([]string{named.key}).Replicas(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	if slot > 0 {
-		service = fmt.Sprintf("%s.%d", service, slot)
-		replicas = slices.DeleteFunc(replicas, func(t lifecycle.Task) bool { return t.Slot != slot })
-	}
-	replicas = slices.DeleteFunc(replicas, func(t lifecycle.Task) bool { return t.ContainerID() == "" })
+	replicas = slices.DeleteFunc(replicas, func(t lifecycle.Task) bool { return !named.has(t) || t.ContainerID() == "" })
 	if len(replicas) == 0 {
-		return nil, nil, fmt.Errorf("project %s has no container of %s: see 'satl compose ps'", p.Name, service)
+		return nil, nil, fmt.Errorf("project %s has no container of %s: see 'satl compose ps'", p.Name, named)
 	}
 	info, err := p.Daemon.Info(ctx)
 	for _, t := range replicas {

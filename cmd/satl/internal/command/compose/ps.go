@@ -18,6 +18,7 @@ import (
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/lifecycle"
+	"satld/cmd/satl/internal/output"
 	"satld/cmd/satl/internal/taskview"
 )
 
@@ -26,6 +27,7 @@ type composePS struct {
 	docker                        command.Cli
 	all, services, quiet, noTrunc bool
 	states                        []lifecycle.State
+	named                         targets
 }
 
 // newComposePS returns `satl compose ps`.
@@ -56,14 +58,17 @@ func (ps *composePS) addState(text string) error {
 	return errors.New("the state must be created, running or exited")
 }
 
-func (ps *composePS) run(cmd *cobra.Command, source *compose.Source, names []string) error {
+func (ps *composePS) run(cmd *cobra.Command, source *compose.Source, names []string) (err error) {
 	ctx := cmd.Context()
-	selected, err := selectNamed(ctx, ps.docker, source, names)
+	if ps.named, err = readTargets(ctx, ps.docker, source.Name, names); err != nil {
+		return err
+	}
+	selected, err := selectNamed(ctx, ps.docker, source, ps.named.keys())
 	if err != nil {
 		return err
 	}
 	if !ps.quiet && !ps.services && !ps.noTrunc && taskview.ShowsTable(ps.docker) {
-		return ps.showTable(ctx, selected)
+		return ps.showTable(ctx, source, selected)
 	}
 	filtered := len(names) > 0 || len(ps.states) > 0
 	if !filtered && !ps.all && !ps.services { // scripts expect the history and the IDs of tasks here
@@ -90,15 +95,22 @@ func (ps *composePS) run(cmd *cobra.Command, source *compose.Source, names []str
 }
 
 // showTable prints the table for people. With --all or --status it has no earlier tasks.
-func (ps *composePS) showTable(ctx context.Context, selected lifecycle.Project) error {
+func (ps *composePS) showTable(ctx context.Context, source *compose.Source, selected lifecycle.Project) error {
 	services, err := selected.Services(ctx)
 	if err != nil {
 		return err
+	}
+	if len(services) == 0 && !source.HasFile() {
+		output.PrintLine(ps.docker.Err(), "There is no Compose file here, and no project %s is deployed.", source.Name)
+		output.PrintLine(ps.docker.Err(), "Go to the directory of a project, or name it with -p. 'satl compose ls' lists them.")
+		return nil
 	}
 	view, err := taskview.Read(ctx, ps.docker.Client(), services, deploy.Key)
 	if err != nil {
 		return err
 	}
+	other := func(t lifecycle.Task) bool { return !ps.named.has(t) }
+	view.Present, view.Past = slices.DeleteFunc(view.Present, other), slices.DeleteFunc(view.Past, other)
 	if ps.all || len(ps.states) > 0 {
 		view.Past = nil
 	}
@@ -109,6 +121,9 @@ func (ps *composePS) showTable(ctx context.Context, selected lifecycle.Project) 
 }
 
 func (ps *composePS) hides(t lifecycle.Task) bool {
+	if !ps.named.has(t) {
+		return true
+	}
 	state := lifecycle.StateOf(t.Task)
 	if len(ps.states) > 0 {
 		return !slices.Contains(ps.states, state)

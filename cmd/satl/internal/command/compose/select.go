@@ -27,7 +27,7 @@ func selectNamed(ctx context.Context, docker command.Cli, source *compose.Source
 	if len(names) == 0 {
 		return selected, nil
 	}
-	deployed, err := selected.Services(ctx)
+	deployed, err := deployment.StackServices(ctx, docker, source.Name)
 	if err != nil {
 		return selected, err
 	}
@@ -36,6 +36,9 @@ func selectNamed(ctx context.Context, docker command.Cli, source *compose.Source
 			continue
 		}
 		if _, err := loadQuietly(ctx, source, name); err != nil {
+			if _, found := findTarget(name, deployed); found || !source.HasFile() {
+				return selected, notDeployed(source.Name, name, deployed)
+			}
 			return selected, fmt.Errorf("project %s has no deployed service %s: %w", source.Name, name, err)
 		}
 		output.PrintLine(docker.Err(), "WARNING: project %s has no deployed service %s", source.Name, name)

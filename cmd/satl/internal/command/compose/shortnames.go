@@ -96,9 +96,25 @@ func AcceptShortNames(root *cobra.Command, docker command.Cli) {
 			if err != nil {
 				return err
 			}
-			return run(cmd, args)
+			return a.listServices(cmd, docker, args, run(cmd, args))
 		}
 	}
+}
+
+// listServices adds the services of the project in this directory to the error about a name that means nothing.
+func (a serviceArgs) listServices(cmd *cobra.Command, docker command.Cli, args []string, err error) error {
+	if !errdefs.IsNotFound(err) || a.before != "" || a.effect == removes || len(args) != a.skip+1 {
+		return err
+	}
+	source := projectHere()
+	if source == nil {
+		return err
+	}
+	known := readNames(cmd.Context(), docker, source.Name)
+	if len(known.short) == 0 || known.isExact(args[a.skip], a.stacks) {
+		return err
+	}
+	return fmt.Errorf("%w\nProject %s has these services: %s", err, source.Name, strings.Join(slices.Sorted(maps.Keys(known.short)), ", "))
 }
 
 func (a serviceArgs) isName(position int) bool {

@@ -22,6 +22,7 @@ import (
 
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/cmdtree"
+	satlcontainer "satld/cmd/satl/internal/command/container"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/deployment"
 	"satld/cmd/satl/internal/output"
@@ -41,7 +42,15 @@ func newComposeLogs(docker command.Cli, project inProject, file *pflag.Flag) *co
 	cmd.Flags().Bool("no-color", false, "Add no colors, which is also the default")
 	raw := cmd.Flags().Bool("no-log-prefix", false, "Do not print the task's name before each line")
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
-		selected, err := selectNamed(cmd.Context(), docker, source, args)
+		named, err := readTargets(cmd.Context(), docker, source.Name, args)
+		if err != nil {
+			return err
+		}
+		selected, err := selectNamed(cmd.Context(), docker, source, named.keys())
+		if err != nil {
+			return err
+		}
+		single, err := named.singleReplicas(cmd.Context(), selected)
 		if err != nil {
 			return err
 		}
@@ -66,14 +75,7 @@ func newComposeLogs(docker command.Cli, project inProject, file *pflag.Flag) *co
 		}
 		group, ctx := errgroup.WithContext(cmd.Context())
 		cmd.SetContext(ctx)
-		for _, s := range services {
-			if driver := s.Spec.TaskTemplate.LogDriver; len(args) == 0 && driver != nil && driver.Name == "none" {
-				continue
-			}
-			if marked != nil && !s.Spec.TaskTemplate.ContainerSpec.TTY {
-				group.Go(func() error { return marked.Copy(ctx, s) })
-				continue
-			}
+		show := func(s swarm.Service, id string, more ...string) error {
 			logs, flags := newLogs(aligned), []string{"no-task-ids=true"}
 			if *raw || s.Spec.TaskTemplate.ContainerSpec.TTY {
 				logs, flags = newLogs(docker), []string{"raw=true"}
@@ -81,7 +83,30 @@ func newComposeLogs(docker command.Cli, project inProject, file *pflag.Flag) *co
 			for _, name := range passed {
 				flags = append(flags, name+"="+cmd.Flag(name).Value.String())
 			}
-			group.Go(func() error { return cmdtree.RunOther(cmd, logs, []string{s.ID}, flags...) })
+			return cmdtree.RunOther(cmd, logs, []string{id}, append(flags, more...)...)
+		}
+		for _, tasks := range single {
+			group.Go(func() error {
+				for _, t := range slices.Backward(tasks[1:]) {
+					if err := show(t.Service, t.ID, "follow=false"); err != nil {
+						return err
+					}
+				}
+				return show(tasks[0].Service, tasks[0].ID)
+			})
+		}
+		for _, s := range services {
+			if !named.hasWhole(deploy.Key(s.Spec)) {
+				continue
+			}
+			if driver := s.Spec.TaskTemplate.LogDriver; len(args) == 0 && driver != nil && driver.Name == "none" {
+				continue
+			}
+			if marked != nil && !s.Spec.TaskTemplate.ContainerSpec.TTY {
+				group.Go(func() error { return marked.Copy(ctx, s) })
+				continue
+			}
+			group.Go(func() error { return show(s, s.ID) })
 		}
 		return group.Wait()
 	})
@@ -97,7 +122,7 @@ func selectServices(ctx context.Context, docker command.Cli, stack string, names
 	for _, name := range names {
 		i := slices.IndexFunc(all, func(s swarm.Service) bool { return deploy.Key(s.Spec) == name })
 		if i < 0 {
-			return nil, fmt.Errorf("project %s has no deployed service %s", stack, name)
+			return nil, notDeployed(stack, name, all)
 		}
 		selected = append(selected, all[i])
 	}
@@ -118,29 +143,33 @@ func newComposeExec(docker command.Cli, project inProject) *cobra.Command {
 	noTTY := flags.BoolP("no-tty", "T", false, "Give the command no terminal")
 	index := flags.Uint("index", 0, "Slot of the task (default: the first on this node)")
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
-		services, err := selectServices(cmd.Context(), docker, source.Name, args[:1])
+		named, err := readTarget(cmd.Context(), docker, source.Name, args[0], *index)
 		if err != nil {
 			return err
 		}
-		id, err := localContainer(cmd.Context(), docker, services[0], *index)
+		services, err := selectServices(cmd.Context(), docker, source.Name, []string{named.key})
+		if err != nil {
+			return err
+		}
+		id, err := localContainer(cmd.Context(), docker, services[0], named.replica)
 		if err != nil {
 			return err
 		}
 		o.Command, o.TTY = args[1:], o.TTY && !*noTTY && docker.In().IsTerminal() && docker.Out().IsTerminal()
-		return containercmd.RunExec(cmd.Context(), docker, id, o)
+		return containercmd.RunExec(cmd.Context(), satlcontainer.ForExec(docker), id, o)
 	})
 	return cmd
 }
 
-// localContainer returns the ID of a service's running container on this node, healthy or not. Slot 0 is the first one.
-func localContainer(ctx context.Context, docker command.Cli, s swarm.Service, slot uint) (string, error) {
+// localContainer returns the ID of a service's running container on this node, healthy or not. Replica "" is the first one.
+func localContainer(ctx context.Context, docker command.Cli, s swarm.Service, replica string) (string, error) {
 	list, err := docker.Client().ContainerList(ctx, container.ListOptions{Filters: filters.NewArgs(filters.Arg("label", "com.docker.swarm.service.id="+s.ID))})
 	if err != nil {
 		return "", err
 	}
 	name := s.Spec.Name
-	if slot > 0 {
-		name = fmt.Sprintf("%s.%d", name, slot)
+	if replica != "" {
+		name += "." + replica
 	}
 	task := func(c container.Summary) string { return c.Labels["com.docker.swarm.task.name"] }
 	list = slices.DeleteFunc(list, func(c container.Summary) bool { return !strings.HasPrefix(task(c), name+".") })
