@@ -61,7 +61,7 @@ func completeProbe(spec *swarm.ServiceSpec, refused, port string) string {
 	}
 	switch withPath, withPort := pathSetting.To("/"), portSetting.To(port); {
 	case mends(withPort):
-		return fmt.Sprintf(". Give %s the port on which the application listens, such as %s%s", kind, port, how(spec, withPort))
+		return fmt.Sprintf(". Give %s the port on which the application listens (%s is a guess)%s", kind, port, how(spec, withPort))
 	case mends(withPath):
 		return ". Name a path to probe, such as /" + how(spec, withPath)
 	case mends(withPath, withPort):

@@ -192,6 +192,7 @@ func TestNextStepsOfRefusals(t *testing.T) {
 	const noPort = "services.web.labels: label satl.health.http.port is needed. Give satl.health.http a port:"
 	for refusal, want := range map[string]string{
 		noPort + " `services: {web: {labels: {a: b}}}`": "compose.yaml:6: " + noPort + "\n  services:\n    web:\n      labels:\n        a: b",
+		`service web: undefined secret "pw"`:            "file: ./pw.txt",
 		`service web: undefined network "back"`:         "\n  networks:\n    back: {}",
 	} {
 		if got := p.Locate(errors.New(refusal)).Error(); !strings.HasSuffix(got, want) {

@@ -68,7 +68,11 @@ func (s *Source) load(ctx context.Context, services []string) (*Project, error) 
 		return nil, err
 	}
 	p.Invalid = s.lines.OfLoader(err)
-	logrus.Warnf("the file is read as by 'satl stack deploy', because Compose refuses it: %v", p.Invalid)
+	why := p.Invalid.Error()
+	if kind, _ := reason.MistakeOf(err.Error()); kind.IsUndeclared() { // the deploy refuses it too, and has the next step
+		why, _, _ = strings.Cut(why, "\n")
+	}
+	logrus.Warnf("the file is read as by 'satl stack deploy', because Compose refuses it: %s", why)
 	warn(warnings)
 	return p, nil
 }
