@@ -27,7 +27,12 @@ func (e *taskExecutor) Evidence(ctx context.Context, taskIDs []string) map[strin
 	all := make(map[string]healthcheck.Evidence)
 	for _, id := range taskIDs {
 		if c, ok := e.registry.byID(e.registry.idOfTask(id)); ok && ctx.Err() == nil {
-			all[id] = e.reports.evidence(c, c.record())
+			rec := c.record()
+			told := e.reports.evidence(c, rec)
+			if rec.State.Live() && !told.Failing() && e.backends.condition(rec).Passed() { // another service may look for it at the wrong address
+				told.Listening = e.reports.listening(c, rec)
+			}
+			all[id] = told
 		}
 	}
 	return all

@@ -46,7 +46,7 @@ type Evidence struct {
 	EndedEarly bool `json:"ended_early"`
 	// LastPassed reports whether the last probe passed.
 	LastPassed bool `json:"last_passed,omitempty"`
-	// Listening has the TCP ports that the task listened on while its probe failed, in order.
+	// Listening has the TCP ports that the task listened on while its probe failed, or that a running one listens on, in order.
 	Listening []Listener `json:"listening,omitempty"`
 	// Unhealthy reports whether that was the verdict.
 	Unhealthy bool `json:"unhealthy,omitempty"`

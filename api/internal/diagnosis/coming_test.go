@@ -138,3 +138,19 @@ func TestExcusedFailureIsNoAlarm(t *testing.T) {
 		t.Errorf("%s: %s", d.State, d.Summary)
 	}
 }
+
+func TestEndedExcuseIsNoCause(t *testing.T) {
+	for upFor, blamed := range map[int]bool{1: true, 20: true, 80: false} {
+		w := newWorld()
+		old, next := w.failed(crashed, 3)
+		delete(next.Annotations.Labels, orchestrator.LabelFailing)
+		taskstate.Update(old, func(s *taskstate.State) { s.Restart.ExcusedBy = "db" })
+		w.Selected, w.upSince = true, map[string]time.Time{"db": ago(upFor)}
+		d := Of(w.Input)
+		for _, p := range []*satl.Problem{d.Problem, d.LastFailure} {
+			if strings.Contains(p.Cause, "db") != blamed || strings.Contains(p.Advice, "status db") || !strings.Contains(p.Advice, "service logs web") {
+				t.Errorf("db is up for %d s: %+v", upFor, p)
+			}
+		}
+	}
+}

@@ -13,7 +13,7 @@ import (
 	"satld/internal/util/fault"
 )
 
-// These choose which line of a log is shown. No cause or advice depends on them.
+// These choose which line of a log is shown. No cause depends on them.
 var (
 	// complaint matches a line that probably reports an error.
 	complaint = regexp.MustCompile(`(?i)error|fatal|panic|exception|\bcrit|fail|cannot|can't|could not|unable|required|timed? ?out|sigkill|sigsegv|HTTP/\d\.\d"? [45]\d\d|` + reasons)
@@ -36,7 +36,7 @@ const reasons = `emerg|missing|invalid|denied|refused|unknown|unrecognized|unexp
 const consoleLines = 10
 
 // excerpt returns the end of a log. If a stack trace has pushed the last words out of that, it begins with
-// their line and the first frames instead, followed by a line for the gap.
+// their line and the first frames instead, followed by a line for the gap. Of a trace before them, it has only the last frame.
 func excerpt(lines []string, words string) []string {
 	const head = consoleLines / 2
 	start := max(0, len(lines)-consoleLines)
@@ -44,12 +44,28 @@ func excerpt(lines []string, words string) []string {
 		if words == "" || message(line) != words {
 			continue
 		}
+		if frame := lastFrame(lines[:i]); i >= start && frame != nil {
+			return slices.Concat(frame, lines[i:min(len(lines), i+consoleLines-len(frame))])
+		}
 		if i >= start {
 			break
 		}
 		return slices.Concat(lines[i:i+head], []string{"[...]"}, lines[start+head+1:])
 	}
 	return lines[start:]
+}
+
+// lastFrame returns the place and the code with which a stack trace at the end of some lines ends, or nil.
+func lastFrame(lines []string) (frame []string) {
+	for _, line := range slices.Backward(lines) {
+		if len(frame) == 2 || !strings.HasPrefix(line, " ") && !strings.HasPrefix(line, "\t") {
+			break
+		}
+		if strings.Trim(line, " \t^~") != "" { // such marks point at nothing once lines are wrapped
+			frame = slices.Insert(frame, 0, line)
+		}
+	}
+	return frame
 }
 
 // stderrLast returns a console's lines, with the last one of stderr after those that may have overtaken it.

@@ -52,12 +52,14 @@ type Input struct {
 	Undone        uint64            // see readUndone
 
 	watches map[string]orchestrator.Watch // of a selected service
+	upSince map[string]time.Time          // see readUpSince
+	servers map[uint16][]string           // see addServers
 
 	neighbours  neighbours   // see readNeighbours
 	apart       *satl.Note   // see readApart
 	awaitedPeer string       // see readAwaitedPeer
 	recent      recentDeploy // see readRecentDeploy
-	undid       difference   // see readUndone
+	undid       undone       // see readUndone
 	hidden      bool         // see hiddenFromPeers
 	local       bool         // made from this node's containers, which lack most of the spec
 }

@@ -119,7 +119,7 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 			in.neighbours = in.readNeighbours(tx)
 			in.apart, in.awaitedPeer = in.readApart(tx), in.readAwaitedPeer(tx)
 			in.Undone, in.undid = readUndone(tx, svc)
-			in.recent = in.readRecentDeploy(tx)
+			in.recent, in.upSince = in.readRecentDeploy(tx), in.readUpSince(tx)
 			in.Required, in.IgnoredLabels = requiredBy(tx, svc), x.ignoredLabels(svc)
 			if in.Selected {
 				in.watches = orchestrator.WatchesOf(tx, svc, now)
@@ -168,6 +168,17 @@ func (x Examiner) addEvidence(ctx context.Context, inputs []Input) error {
 			byService[in.Service.ID] = append(byService[in.Service.ID], in)
 		}
 	}
+	maps.Copy(evidence, x.ask(ctx, byNode))
+	if err := x.addRecords(byService); err != nil {
+		return err
+	}
+	x.addServers(ctx, inputs)
+	return nil
+}
+
+// ask returns what nodes know about tasks, by the IDs of these.
+func (x Examiner) ask(ctx context.Context, byNode map[string][]string) map[string]healthcheck.Evidence {
+	evidence := make(map[string]healthcheck.Evidence)
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	answers, errs := nodeapi.AskEach(x.Cluster, slices.Collect(maps.Keys(byNode)), func(n nodeapi.Node) (told map[string]healthcheck.Evidence, err error) {
@@ -180,7 +191,7 @@ func (x Examiner) addEvidence(ctx context.Context, inputs []Input) error {
 	for _, err := range errs {
 		x.Log.Debug("cannot get evidence from node", "err", err)
 	}
-	return x.addRecords(byService)
+	return evidence
 }
 
 func (x Examiner) addRecords(byService map[string][]*Input) error {

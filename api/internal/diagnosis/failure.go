@@ -147,6 +147,8 @@ func (in Input) adviceOnDeadline(t *api.Task) string {
 		return in.placementProblem(t).Advice
 	case t.Status.GetContainer() == nil || t.Status.GetContainer().ContainerID == "":
 		return fmt.Sprintf("Check that node %s can get the image and mount the volumes. The log of satld there says what it has waited for.", in.Host(t.NodeID))
+	case ports != nil && len(ports.Closed) > 0 && len(ports.Instead) > 0:
+		return in.closedPort(t, ports).Advice
 	case ports != nil && len(ports.Closed) > 0:
 		return fmt.Sprintf("Make it listen on port %d of all addresses, or publish the port on which it listens.", ports.Closed[0].Target)
 	}
@@ -269,7 +271,7 @@ func (in Input) defective(d program.Defect, evidence ...string) *satl.Problem {
 func (in Input) exits(code int, e healthcheck.Evidence) *satl.Problem {
 	p := &satl.Problem{
 		Kind: satl.Exits, Cause: fmt.Sprintf("crashes with exit code %d", code),
-		Advice: "Read its last log lines: they usually name a missing setting or file, or a service that it cannot reach.",
+		Advice: "Its last log lines usually name the error. " + in.wholeLog(),
 	}
 	switch signal := syscall.Signal(code - 128); {
 	case code == 0:
@@ -279,7 +281,7 @@ func (in Input) exits(code int, e healthcheck.Evidence) *satl.Problem {
 		p.Cause = "has ended with an unknown exit code"
 		p.Advice = "Its node has lost the exit status, as when satld's shim is killed. See the log of satld there."
 	case code == 126, code == 127:
-		p.Advice = "Shells use this code for a program that is missing or cannot be executed: its last log lines may name it."
+		p.Advice = "Shells use this code for a program that is missing or cannot be executed: its last log lines may name it. " + in.wholeLog()
 	case signal > 0 && signal <= syscall.SIGTERM:
 		p.Cause += " (" + signal.String() + ")"
 	}
@@ -288,6 +290,9 @@ func (in Input) exits(code int, e healthcheck.Evidence) *satl.Problem {
 		if code > 0 && code != 126 && code != 127 {
 			p.Advice = fmt.Sprintf("It may log to a file instead. Check its command and settings with `satl service inspect --pretty %s`.", in.name())
 		}
+	}
+	if code > 0 {
+		in.withLog(p, e)
 	}
 	return in.withResources(in.withMounts(p, e), e)
 }

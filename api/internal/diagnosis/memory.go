@@ -39,9 +39,13 @@ func (in Input) killedForMemory(spec *api.TaskSpec, nodeShort bool) *satl.Proble
 	}
 }
 
-// moreMemory returns the end of a sentence that asks for twice a limit.
+// leastGuess is the lowest memory limit that advice proposes. Few runtimes start with much less.
+const leastGuess = 128 * units.MiB
+
+// moreMemory returns the end of a sentence that asks for twice the highest limit that is known to be too low.
 func (in Input) moreMemory(limit int64) string {
-	return in.how(remedy.MemoryLimit.To(fmt.Sprintf("%dM", (2*limit+units.MiB-1)/units.MiB)))
+	guess := max(2*limit, 2*in.undid.tooLittle, leastGuess)
+	return " to a first guess" + in.how(remedy.MemoryLimit.To(fmt.Sprintf("%dM", (guess+units.MiB-1)/units.MiB)))
 }
 
 // oomAdvice returns the advice for a task that has lost a process for lack of memory.

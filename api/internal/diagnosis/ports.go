@@ -74,11 +74,11 @@ func (in Input) closedPorts(t *api.Task) trouble {
 	if early && r.Some {
 		return trouble{}
 	}
-	return trouble{since: since, tentative: early, explain: func() *satl.Problem { return in.about(t, closedPort(r)) }}
+	return trouble{since: since, tentative: early, explain: func() *satl.Problem { return in.about(t, in.closedPort(t, r)) }}
 }
 
 // closedPort explains the first of a task's closed ports.
-func closedPort(r *condition.Ports) *satl.Problem {
+func (in Input) closedPort(t *api.Task, r *condition.Ports) *satl.Problem {
 	first := r.Closed[0]
 	p := &satl.Problem{Kind: satl.PortClosed, Cause: leadsTo(first), Advice: listenOnAll + ": published ports lead to its IPv4 address."}
 	switch {
@@ -87,6 +87,9 @@ func closedPort(r *condition.Ports) *satl.Problem {
 		p.Cause += "; the task listens on " + portList(r.Instead)
 		p.OtherPorts = r.Instead
 		p.Advice = fmt.Sprintf("Make the port that the application listens on the target of port %d, or let it listen on %d.", first.Published, first.Target)
+		if first.Proto == "tcp" && leadingTo(specPorts(t), first.Target) != nil {
+			p.Advice = in.useOpenPort(t, first.Target, r.Instead)
+		}
 	default:
 		p.Advice = fmt.Sprintf("Let the application listen on %d, or remove the port. If it opens the port late, give the service a probe of that port.", first.Target)
 	}

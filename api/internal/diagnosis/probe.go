@@ -125,6 +125,9 @@ func (in Input) probeFailure(t *api.Task, e healthcheck.Evidence) *satl.Problem 
 	case phase == probe.PhaseStart, phase == probe.PhaseExit, f.last.Result == "exit -1":
 		f.explainCommand(p)
 	}
+	if phase := f.phase(); phase != probe.PhaseSetup && !in.starved(t) {
+		in.withLog(p, e)
+	}
 	f.nameImageProbe(p)
 	in.suggestNotReady(p)
 	return in.withResources(in.withStall(ofReadiness(e, p), &t.Spec, e.Stall), e)
@@ -170,16 +173,13 @@ func (f failingProbe) explainRefusal(p *satl.Problem) {
 	if f.Port != 0 {
 		p.Cause = fmt.Sprintf("nothing listens on %d", f.Port)
 	}
-	explainPort(p, f.Port, false, f.e.Listening)
-	switch longer := f.longerStart(); {
+	f.explainPort(p, f.Port, false)
+	switch {
 	case p.Kind == satl.ProbePort:
-		if failed(f.task) && !slices.ContainsFunc(f.e.Listening, func(l healthcheck.Listener) bool { return l.Port == f.Port }) {
-			p.Advice += longer
-		}
 	case f.hasPassed():
 		p.Advice = "The application has closed the port, but still runs: its log may say why."
 	default:
-		p.Advice = strings.TrimSpace(longer + " Its log may say what it waits for, or that it serves elsewhere.")
+		p.Advice = strings.TrimSpace(f.longerStart() + " Its log may say what it waits for, or that it serves elsewhere.")
 		if failed(f.task) && f.e.Phase != "" {
 			p.Cause += " by the end of the time for its start"
 		}
@@ -211,6 +211,8 @@ func (f failingProbe) explainStatus(p *satl.Problem) {
 	case status < http.StatusBadRequest && f.Profile != healthcheck.Gate:
 		p.Advice = fmt.Sprintf("The probe passes only on %v. Change the answer, or let it pass%s",
 			f.Pass, f.in.how(f.either(remedy.ProbePass, remedy.ReadyPass).To(fmt.Sprint(f.Pass, ",", status))))
+	case status >= http.StatusInternalServerError:
+		p.Advice += " " + f.in.wholeLog()
 	case status == http.StatusNotFound:
 		p.Advice += fmt.Sprintf(" %s tests another path with %s, without a deploy.", command("health", "try", f.in.name()), f.flag(f.Kind.String()))
 	}
@@ -254,7 +256,7 @@ func (f failingProbe) explainCommand(p *satl.Problem) {
 			p.Cause += ": it gets an HTTP error"
 			return
 		}
-		if explainPort(p, commandPort(f.Argv), true, f.e.Listening); p.Kind != satl.ProbePort {
+		if f.explainPort(p, commandPort(f.Argv), true); p.Kind != satl.ProbePort {
 			p.Advice = strings.TrimSpace(f.longerStart() + " " + p.Advice)
 		}
 	}

@@ -14,8 +14,10 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
+	"satld/cluster/objects"
 	"satld/healthcheck"
 	"satld/internal/model/condition"
+	"satld/internal/model/jobrun"
 	"satld/internal/model/remedy"
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
@@ -39,9 +41,40 @@ func excuse(c condition.Condition, own *satl.Problem) *satl.Problem {
 // startedEarly returns the problem of a task that has failed while a dependency was still starting or migrating.
 func (in Input) startedEarly(t *api.Task) *satl.Problem {
 	p, name := in.failure(t), fault.Line(taskstate.Of(t).Restart.ExcusedBy)
+	up, isUp := in.upSince[taskstate.Of(t).Restart.ExcusedBy]
+	if isUp && failedAt(t).Sub(up) > healthcheck.RequiredGrace { // it has had the time to recover, so the fault is its own
+		p.Evidence = append(p.Evidence, "this failure has spent no restart, because the task started before "+name+" was up")
+		return p
+	}
 	p.Cause += "; not counted, because " + name + " was still starting or migrating"
-	p.Advice = "It is restarted until its dependencies are up. See " + command("status", name) + "."
+	if isUp {
+		p.Advice = name + " is up now, so its next start may succeed. If not: " + p.Advice
+	} else {
+		p.Advice = "It is restarted until its dependencies are up. See " + command("status", name) + "."
+	}
 	return p
+}
+
+// readUpSince returns since when the services that have excused failures are healthy, or the jobs done, by their names.
+func (in Input) readUpSince(tx store.ReadTx) map[string]time.Time {
+	var names []string
+	for _, t := range in.Tasks {
+		if name := taskstate.Of(t).Restart.ExcusedBy; name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	up := make(map[string]time.Time)
+	for _, name := range names {
+		svc := storepeek.ServiceNamed(tx, name)
+		if svc == nil {
+			continue
+		}
+		other := Input{ServiceView: objects.ServiceView{Service: svc, Tasks: storepeek.TasksOf(tx, svc.ID), Nodes: in.Nodes}, Now: in.Now}
+		if d := Of(other); d.State == satl.Healthy && (d.Serving > 0 || !slices.ContainsFunc(other.Tasks, jobrun.Active)) {
+			up[name] = d.Since
+		}
+	}
+	return up
 }
 
 // mayBeExcused reports whether a task with dependencies has just failed, and the leader has yet to say whether that counts.

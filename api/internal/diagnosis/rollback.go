@@ -13,6 +13,7 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
+	"satld/internal/model/condition"
 	"satld/internal/model/revision"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/traits"
@@ -45,18 +46,33 @@ func (in Input) mayHaveUpgraded(d difference) bool {
 	return d == otherImage && traits.OfService(&in.Service.Spec, traits.Current(in.Tasks)...).Stores()
 }
 
-// readUndone returns the number of the revision that a service was rolled back from, or 0, and how that differs.
-func readUndone(tx store.ReadTx, svc *api.Service) (uint64, difference) {
+// undone is what is known about the revision that a service was rolled back from.
+type undone struct {
+	changed   difference
+	failed    bool
+	tooLittle int64 // its memory limit, if it has failed at that
+}
+
+func undoneOf(restored *api.ServiceSpec, r revision.Revision) undone {
+	u := undone{changed: differenceOf(restored, r.Spec), failed: r.Outcome == revision.Failed}
+	if res := r.Spec.Task.Resources; u.failed && res != nil && res.Limits != nil && strings.Contains(r.Reason, condition.TextOutOfMemory) {
+		u.tooLittle = res.Limits.MemoryBytes
+	}
+	return u
+}
+
+// readUndone returns the revision that a service was rolled back from, and its number, or 0.
+func readUndone(tx store.ReadTx, svc *api.Service) (uint64, undone) {
 	if !rolloutstate.Of(svc.UpdateStatus).IsRollback() {
-		return 0, otherSettings
+		return 0, undone{}
 	}
 	history := revision.Read(tx, svc)
 	for i, r := range slices.Backward(history) {
 		if i > 0 && r.Returns != 0 {
-			return history[i-1].Number, differenceOf(r.Spec, history[i-1].Spec)
+			return history[i-1].Number, undoneOf(r.Spec, history[i-1])
 		}
 	}
-	return 0, otherSettings
+	return 0, undone{}
 }
 
 // adviseAfterRollback adds the way forward to the problem of a service whose rollback has failed.
@@ -68,18 +84,26 @@ func (in Input) adviseAfterRollback(d satl.Diagnosis) {
 	forward := command("service", "rollback", "--to", strconv.FormatUint(in.Undone, 10), in.name())
 	if p.Kind == satl.RolloutPaused {
 		// The restored tasks have recovered.
-		p.Advice = fmt.Sprintf("Continue the rollback with %s, or undo it with %s.", command("service", "update", in.name()), forward)
+		p.Advice = "Continue the rollback with " + command("service", "update", in.name())
+		if !in.undid.failed {
+			p.Advice += ", or undo it with " + forward
+		}
+		p.Advice += "."
 		return
 	}
-	if in.undid == onlyRestarted {
+	if in.undid.changed == onlyRestarted {
 		p.Advice = strings.TrimSpace("The restart has changed no setting, so no rollback helps: check the files that it mounts, and what it depends on. " + p.Advice)
 		return
 	}
 	why := ""
-	if in.mayHaveUpgraded(in.undid) {
+	if in.mayHaveUpgraded(in.undid.changed) {
 		why = fmt.Sprintf(", perhaps because revision %d has upgraded its data", in.Undone)
 	}
-	p.Advice = strings.TrimSpace(fmt.Sprintf("The restored version fails%s. To go forward again, run %s. %s", why, forward, p.Advice))
+	way := "To go forward again, run " + forward
+	if in.undid.failed {
+		way = fmt.Sprintf("Revision %d has failed too, so deploy a corrected version", in.Undone)
+	}
+	p.Advice = strings.TrimSpace(fmt.Sprintf("The restored version fails%s. %s. %s", why, way, p.Advice))
 }
 
 // rollbackFails reports whether the problem of a broken service is that of its rollback.

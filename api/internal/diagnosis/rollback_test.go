@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/condition"
+	"satld/internal/model/revision"
 )
 
 func TestFailedRollbackNamesTheWayForward(t *testing.T) {
@@ -40,10 +43,28 @@ func TestOnlyANewImageMayHaveUpgradedData(t *testing.T) {
 		undone := w.Service.Spec.Copy()
 		change(undone)
 		w.Service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_ROLLBACK_PAUSED, StartedAt: stamp(30)}
-		w.Undone, w.undid = 2, differenceOf(&w.Service.Spec, undone)
+		w.Undone, w.undid.changed = 2, differenceOf(&w.Service.Spec, undone)
 		w.task(api.TaskStateFailed, 20, 2).Status.Err = crashed
 		if p := Of(w.Input).Problem; p == nil || !strings.HasPrefix(p.Advice, want) {
 			t.Errorf("want %q: %+v", want, p)
+		}
+	}
+}
+
+func TestFailedRevisionIsNotAdvisedAgain(t *testing.T) {
+	limited := func(mib int64) *api.ResourceRequirements {
+		return &api.ResourceRequirements{Limits: &api.Resources{MemoryBytes: mib << 20}}
+	}
+	for tried, want := range map[int64]string{20: "--limit-memory 128M", 128: "--limit-memory 256M"} {
+		w := newWorld()
+		w.Service.Spec.Task.Resources = limited(10)
+		r := revision.Revision{Outcome: revision.Failed, Reason: "slot 1: " + condition.TextOutOfMemory, Spec: w.Service.Spec.Copy()}
+		r.Spec.Task.Resources = limited(tried)
+		w.Service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_ROLLBACK_PAUSED, StartedAt: stamp(30)}
+		w.Undone, w.undid = 2, undoneOf(&w.Service.Spec, r)
+		condition.Condition{Cause: condition.OutOfMemory}.Put(&w.task(api.TaskStateFailed, 20, 2).Status)
+		if got := Of(w.Input).Problem.Advice; !strings.Contains(got, want) || strings.Contains(got, "rollback") {
+			t.Errorf("after %dM: %s", tried, got)
 		}
 	}
 }

@@ -16,7 +16,8 @@ const listenOnAll = "Let the application listen on all addresses, 0.0.0.0"
 
 // explainPort compares the probed port with those that the task listens on. A probe from inside the task
 // also reaches its loopback.
-func explainPort(p *satl.Problem, port uint16, inside bool, listening []healthcheck.Listener) {
+func (f failingProbe) explainPort(p *satl.Problem, port uint16, inside bool) {
+	listening := f.e.Listening
 	var onPort []healthcheck.Listener
 	var others, local []uint16
 	for _, l := range listening {
@@ -46,7 +47,7 @@ func explainPort(p *satl.Problem, port uint16, inside bool, listening []healthch
 		p.Evidence = append(p.Evidence, "the task listens only on its loopback, on "+portList(local))
 	default:
 		p.Kind, p.Cause = satl.ProbePort, fmt.Sprintf("nothing listens on %d; the task listens on %s", port, portList(others))
-		p.Advice = fmt.Sprintf("Probe the port that the application listens on, or let it listen on %d.", port)
+		p.Advice = f.in.useOpenPort(f.task, port, others)
 	}
 }
 

@@ -65,6 +65,10 @@ func (s Service) How(changes ...Change) string {
 func (s Service) update(changes []Change) string {
 	var flags []string
 	for _, c := range changes {
+		if c.flags != nil {
+			flags = append(flags, c.flags...)
+			continue
+		}
 		for word := range strings.FieldsSeq(spellings[c.Setting].flag) {
 			flags = append(flags, strings.Replace(word, "%s", c.Value, 1))
 		}
@@ -95,6 +99,14 @@ func (s Service) Restart() string {
 		return Command("service", "update", "--force", s.name)
 	}
 	return Command("compose", "-p", s.stack, "restart", s.key)
+}
+
+// Rebuild returns the end of a sentence that asks to deploy a changed image, without a period.
+func (s Service) Rebuild() string {
+	if !projectName.MatchString(s.stack) {
+		return "deploy the new image"
+	}
+	return "rebuild that with " + Command("compose", "-p", s.stack, "up", "--build")
 }
 
 // Command returns a command of satl, quoted for a shell and in backticks.

@@ -35,6 +35,10 @@ func TestHow(t *testing.T) {
 			[]Change{{Setting: ProbeTCP, Value: "80", Replaces: []string{ProbeCommand.String(), ProbeInherit.String()}}}, "--health-tcp 80",
 			", in place of any healthcheck.test or label satl.health.inherit: `services: {web: {labels: {satl.health.tcp: \"80\"}}}`",
 		},
+		{
+			[]Change{Retarget(80, []string{"8080:8000", "127.0.0.1:81:8000"})}, "--publish-rm 80 --publish-add 8080:8000 --publish-add 127.0.0.1:81:8000",
+			", in place of any port that leads to 80: `services: {web: {ports: [\"8080:8000\", \"127.0.0.1:81:8000\"]}}`",
+		},
 		{[]Change{Requires.To("")}, "--health-requires ''", ": remove the label satl.health.requires"},
 	} {
 		if got, want := alone.How(c.changes...), ": `satl service update "+c.flags+" web`"; got != want {

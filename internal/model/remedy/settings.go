@@ -2,7 +2,10 @@
 
 package remedy
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+)
 
 // Setting is something about a service that advice may ask to change.
 type Setting int
@@ -36,6 +39,7 @@ const (
 	ReservedCPU
 	OpenFiles
 	User
+	Ports
 	Replicas
 	ReplicasPerNode
 	NoRestart
@@ -88,6 +92,7 @@ var spellings = [settingCount]spelling{
 	ReservedCPU:     {flag: "--reserve-cpu %s", key: "deploy/resources/reservations/cpus"},
 	OpenFiles:       {flag: "--ulimit-add nofile=%s", key: "ulimits/nofile", plain: true},
 	User:            {flag: "--user %s", key: "user"},
+	Ports:           {flag: "--publish-add %s", key: "ports"},
 	Replicas:        {flag: "--replicas %s", key: "deploy/replicas", plain: true, rival: "scale"},
 	ReplicasPerNode: {flag: "--replicas-max-per-node %s", key: "deploy/placement/max_replicas_per_node", plain: true},
 	NoRestart:       {flag: "--restart-condition on-failure", key: "restart", value: "no", rival: "deploy.restart_policy"},
@@ -133,6 +138,21 @@ type Change struct {
 	Value string
 	// Replaces names what the file may have that contradicts the change, as Setting.String does. The flags remove that by themselves.
 	Replaces []string
+
+	entries []string // of a list, whose flags are in flags
+	flags   []string
+}
+
+// Retarget returns the change that replaces the published TCP ports that lead to a target by entries such as 8080:8000.
+func Retarget(target uint16, entries []string) Change {
+	c := Change{
+		Setting: Ports, Value: strings.Join(entries, ","), Replaces: []string{fmt.Sprint("port that leads to ", target)},
+		entries: entries, flags: []string{"--publish-rm", fmt.Sprint(target)},
+	}
+	for _, entry := range entries {
+		c.flags = append(c.flags, Ports.Flag(), entry)
+	}
+	return c
 }
 
 // To returns the change to a value.

@@ -22,7 +22,13 @@ func fold(service string, changes []Change) string {
 	var entries []entry
 	for _, c := range changes {
 		value := c.Value
-		if !spellings[c.Setting].plain {
+		if c.entries != nil {
+			var quoted []string
+			for _, text := range c.entries {
+				quoted = append(quoted, quote(text))
+			}
+			value = "[" + strings.Join(quoted, ", ") + "]"
+		} else if !spellings[c.Setting].plain {
 			value = quote(value)
 		}
 		entries = append(entries, entry{c.Setting.Path(), value})

@@ -87,6 +87,33 @@ func TestAdviceCures(t *testing.T) {
 	all.Wait()
 }
 
+// Nothing but its sockets says that the other service has the port.
+func TestAdviceNamesTheServiceInsteadOfLocalhost(t *testing.T) {
+	harness.Parallel(t)
+	p := newAdviceProject(harness.Loaded(t), "shop", 0)
+	merge(p.file, p.parse(`services: {db: {image: "app:1", stop_grace_period: 1s}}`))
+	p.set(webDefaults, `{restart: always, environment: {DB_HOST: localhost}, command: [sh, -c, "echo dial tcp $$DB_HOST:80: connection refused >&2; exit 1"]}`)
+	p.compose("up", "--resolve-image", "never", "--detach") // it may already see the crash
+	p.awaitAdvice("Use the host name db instead, probably in DB_HOST.")
+}
+
+func TestAdviceGoesBeyondTheLimitThatWasRolledBack(t *testing.T) {
+	harness.LinuxOnly(t, "rctl needs a setting of the loader")
+	harness.Parallel(t)
+	p := newAdviceProject(harness.Loaded(t), "shop", 0)
+	p.set(webDefaults, `{restart: always, command: [dd, if=/dev/zero, of=/dev/null, bs=200M, count=1], labels: {`+httpProbe+`}, `+quickProbe+`,
+		deploy: {update_config: {failure_action: rollback}}}`)
+	for _, step := range []struct{ limit, advised string }{{"10M", "memory: 128M"}, {"128M", "memory: 256M"}} {
+		p.set(`{mem_limit: ` + step.limit + `}`)
+		if out, _ := p.compose("up", "--resolve-image", "never"); !strings.Contains(out, step.advised) {
+			t.Fatalf("at %s, up does not advise %s:\n%s", step.limit, step.advised, out)
+		}
+	}
+	if out := p.awaitAdvice("has failed too"); !strings.Contains(out, "memory: 256M") || strings.Contains(out, "memory: 128M") || strings.Contains(out, "--to 2") {
+		t.Errorf("the status advises what has failed:\n%s", out)
+	}
+}
+
 func (c brokenProject) cure(p *adviceProject) {
 	t := p.T
 	if c.arrange != nil {

@@ -111,6 +111,16 @@ var brokenProjects = []brokenProject{
 		name: "readycurl", settings: settings{remedy.ReadyTCP}, says: "at least probe its port",
 		web: `{labels: {satl.ready.cmd: "nocurl http://localhost/", satl.ready.interval: 500ms}}`,
 	},
+	{
+		name: "target", settings: settings{remedy.Ports}, says: "use its port 80", cured: isReached,
+		web: `{ports: ["PORT:8000"], labels: {satl.health.http: /health}, ` + quickProbe + `}`,
+	},
+	{
+		name: "targets", settings: settings{remedy.Ports, remedy.ProbePort, remedy.ReadyPort}, says: "use its port 80", cured: isReached,
+		web: `{ports: ["PORT:8000"], ` + quickProbe + `,
+			labels: {satl.health.http: /health, satl.health.http.port: "8000", satl.ready.http: /, satl.ready.http.port: "8000", satl.ready.interval: 500ms}}`,
+	},
+	{name: "unprobed", settings: settings{remedy.Ports}, says: "use its port 80", cured: isReached, web: `{ports: ["PORT:8000"]}`},
 	{name: "noprobe", settings: settings{remedy.ProbeTCP}, says: "at least probe its port", web: `{` + published + `}`},
 	{name: "worker", settings: settings{remedy.NoProbe}, says: "If it needs none", web: `{command: [sleep, "1000"]}`},
 	{
@@ -230,11 +240,15 @@ func beginMaintenance(p *adviceProject) {
 }
 
 // answers waits until a client gets a page, although the probe still fails.
-func answers(p *adviceProject) {
+func isReached(p *adviceProject) {
 	harness.Eventually(p.T, time.Minute, "the published port answers", func() bool {
 		_, err := harness.Fetch(fmt.Sprintf("http://127.0.0.1:%d/", p.port))
 		return err == nil
 	})
+}
+
+func answers(p *adviceProject) {
+	isReached(p)
 	if _, err := os.Stat(filepath.Join(p.dir, "bad")); err != nil {
 		p.T.Errorf("the maintenance has ended: %v", err)
 	}

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/healthcheck"
+	"satld/internal/model/portaddr"
+	"satld/internal/model/remedy"
+)
+
+// portLabels are the settings that name the port of a probe.
+var portLabels = []remedy.Setting{remedy.ProbePort, remedy.ProbeTCP, remedy.ReadyPort, remedy.ReadyTCP}
+
+// useOpenPort returns the advice for a task that listens on other ports than the one which its spec names.
+func (in Input) useOpenPort(t *api.Task, closed uint16, open []uint16) string {
+	ports := specPorts(t)
+	// A port that is published already serves something else, unless only a probe has the wrong one.
+	port := open[0]
+	if i := slices.IndexFunc(open, func(port uint16) bool { return (leadingTo(ports, port) == nil) == (leadingTo(ports, closed) != nil) }); i >= 0 {
+		port = open[i]
+	}
+	var changes []remedy.Change
+	var byHand []string
+	if wrong := leadingTo(ports, closed); wrong != nil {
+		if entries := retargeted(wrong, port); entries != nil {
+			changes = append(changes, remedy.Retarget(closed, entries))
+		} else {
+			byHand = append(byHand, "the target of its published port")
+		}
+	}
+	spec := healthcheck.SpecOf(t)
+	for _, s := range portLabels {
+		if path := s.Path(); spec.Labels[path[len(path)-1]] == fmt.Sprint(closed) {
+			changes = append(changes, s.To(fmt.Sprint(port)))
+		}
+	}
+	probes, _ := healthcheck.Resolve(spec) // valid when it was created
+	if slices.ContainsFunc(probes.All(), func(s healthcheck.Settings) bool {
+		return commandPort(s.Argv) == closed || s.Kind == healthcheck.GRPC && s.Port == closed
+	}) || len(changes)+len(byHand) == 0 {
+		byHand = append(byHand, "the port of its probe")
+	}
+	advice := fmt.Sprintf("Let the application listen on %d, or ", closed)
+	if len(changes) == 0 {
+		return advice + fmt.Sprintf("change %s to %d.", strings.Join(byHand, " and "), port)
+	}
+	advice += fmt.Sprintf("use its port %d", port) + in.how(changes...)
+	if len(byHand) > 0 {
+		advice += fmt.Sprintf(" Also change %s to %d.", strings.Join(byHand, " and "), port)
+	}
+	return advice
+}
+
+// specPorts returns the ports of a task as they were asked for: one that the cluster has picked has no number.
+func specPorts(t *api.Task) []*api.PortConfig {
+	switch e := t.Endpoint; {
+	case e == nil:
+		return nil
+	case e.Spec != nil && len(e.Spec.Ports) > 0:
+		return e.Spec.Ports
+	}
+	return t.Endpoint.Ports
+}
+
+func leadingTo(ports []*api.PortConfig, target uint16) (found []*api.PortConfig) {
+	for _, p := range ports {
+		if p.Protocol == api.ProtocolTCP && p.TargetPort == uint32(target) {
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+// retargeted returns ports with another target in the short syntax, or nil if that cannot express them.
+func retargeted(ports []*api.PortConfig, target uint16) (entries []string) {
+	for _, p := range ports {
+		if p.PublishMode != api.PublishModeIngress {
+			return nil
+		}
+		port := portaddr.Port{Published: p.PublishedPort, Target: uint32(target), Proto: swarm.PortConfigProtocolTCP}
+		for _, addr := range portaddr.Addrs(p.Name) {
+			entry := portaddr.Binding{Port: port, Addr: addr}.String()
+			entries = append(entries, strings.TrimPrefix(strings.TrimSuffix(entry, "/tcp"), ":"))
+		}
+	}
+	return entries
+}
