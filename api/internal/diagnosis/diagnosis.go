@@ -397,7 +397,11 @@ func (in Input) startingSince(slots []slot) (since time.Time) {
 // healthySince returns when the last task began to serve, or completed.
 func (in Input) healthySince(slots []slot) (since time.Time) {
 	for _, s := range slots {
-		since = loop.Later(since, orchestrator.Since(s.task))
+		at := orchestrator.Since(s.task)
+		if well := condition.Of(s.task).WellSince; well.After(created(s.task)) { // or else the clock of its node is wrong
+			at = earlier(at, well)
+		}
+		since = loop.Later(since, at)
 	}
 	return cmp.Or(since, swarmspec.Time(in.Service.Meta.UpdatedAt))
 }

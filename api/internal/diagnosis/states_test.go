@@ -146,3 +146,11 @@ func TestOldTaskIsNotTheCauseOfAPause(t *testing.T) {
 		t.Errorf("cause %q", p.Cause)
 	}
 }
+
+func TestLaterReportKeepsTheAgeOfHealth(t *testing.T) {
+	w := newWorld()
+	condition.Condition{Starved: true, WellSince: ago(450)}.Put(&w.task(api.TaskStateRunning, 460, 180).Status)
+	if d := Of(w.Input); d.State != satl.Healthy || !d.Since.Equal(ago(450)) {
+		t.Errorf("%s since %v", d.State, d.Since)
+	}
+}

@@ -140,6 +140,9 @@ func (v taskView) render(t *api.Task, now time.Time) (swarm.Task, error) {
 	if err != nil {
 		return out, err
 	}
+	if well := condition.Of(t).WellSince; !well.IsZero() && asked.Status.State == api.TaskStateRunning {
+		out.Status.Timestamp = well // clients show it as the age of the state
+	}
 	showConsistency(&out.Spec, &asked.Spec)
 	shown := make(map[string]string, len(out.Labels))
 	for name, value := range out.Labels {

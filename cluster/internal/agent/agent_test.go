@@ -122,6 +122,37 @@ func TestLifeOfTask(t *testing.T) {
 	})
 }
 
+func TestReportsKeepSinceWhenTaskIsWell(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, n := start(t)
+		stored, began := taskIn("t", api.TaskStateAssigned), time.Now()
+		stored.Status = *give(a, stored)["t"]
+		for i, step := range []struct {
+			next condition.Condition
+			want time.Time
+		}{
+			{condition.Condition{Accepts: true}, time.Time{}},
+			{condition.Condition{Starved: true}, began},
+			{condition.Condition{}, began},
+			{condition.Condition{Health: condition.Failing}, time.Time{}},
+			{condition.Condition{}, time.Time{}},
+			{condition.Condition{Starved: true}, time.Time{}},
+			{condition.Condition{}, began.Add(5 * 40 * time.Second)},
+		} {
+			time.Sleep(40 * time.Second)
+			n.set(step.next)
+			stored.Status = *give(a, stored)["t"]
+			if got := condition.Of(stored).WellSince; !got.Equal(step.want) {
+				t.Errorf("step %d: well since %v, want %v", i, got, step.want)
+			}
+			if n.set(step.next); len(give(a, stored)) > 0 {
+				t.Errorf("step %d: the same condition is reported again", i)
+			}
+		}
+		give(a)
+	})
+}
+
 // A new daemon reports nothing about a task that still serves, and stops one that the leader has given up on.
 func TestNewAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

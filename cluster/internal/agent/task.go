@@ -16,6 +16,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/util/loop"
+	"satld/swarmspec"
 )
 
 const (
@@ -24,6 +25,9 @@ const (
 	// failureDelay is how long the report is held back that a task is to be replaced. Most have ended by
 	// then, so that a failure costs one write.
 	failureDelay = time.Second
+	// settledAfter is how long a task is well before its reports say since when. Most have made their last one by then,
+	// so their conditions stay empty.
+	settledAfter = time.Minute
 )
 
 // Observable is a controller that knows the condition of its task.
@@ -39,8 +43,9 @@ type task struct {
 	wake       chan struct{}   // latest has changed
 	condemned  time.Time       // since when it is to be replaced
 	// These are guarded by Agent.mu, and replaced, not modified.
-	latest *api.Task // the assignment; nil once the task is removed
-	status *api.TaskStatus
+	latest    *api.Task // the assignment; nil once the task is removed
+	status    *api.TaskStatus
+	wellSince time.Time // zero until a second status in a row says that it is well
 }
 
 // add begins to run a task from the state that the store has. The caller holds the lock.
@@ -157,10 +162,21 @@ func (a *Agent) watch(t *task, current *api.Task) (changed <-chan struct{}, due 
 func (a *Agent) report(t *task, status api.TaskStatus) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if t.latest == nil || t.status.State > api.TaskStateRunning || condition.Same(status, *t.status) {
+	if t.latest == nil || t.status.State > api.TaskStateRunning || condition.Same(status, condition.WithWellSince(*t.status, time.Time{})) {
 		return
+	}
+	if t.wellSince = t.stillWellSince(status); !t.wellSince.IsZero() && time.Since(t.wellSince) >= settledAfter {
+		status = condition.WithWellSince(status, t.wellSince)
 	}
 	status.Timestamp, status.AppliedAt = ptypes.MustTimestampProto(time.Now()), nil
 	t.status, a.unsent[t.latest.ID] = &status, &status
 	a.reported.Notify()
+}
+
+// stillWellSince returns since when a task is well, if its next status continues that, or zero. The caller holds the lock.
+func (t *task) stillWellSince(next api.TaskStatus) time.Time {
+	if !condition.Well(next) || !condition.Well(*t.status) {
+		return time.Time{}
+	}
+	return cmp.Or(t.wellSince, condition.Of(&api.Task{Status: *t.status}).WellSince, swarmspec.Time(t.status.Timestamp))
 }

@@ -62,6 +62,9 @@ type Condition struct {
 	// first pass and the end of its rollout.
 	Struggled bool `json:",omitzero"`
 
+	// WellSince is since when it has served without a problem, if that is long before its status, which each change renews.
+	WellSince time.Time `json:",omitzero"`
+
 	// These only give notes in the service's status.
 	Redirect int  `json:",omitzero"` // the HTTP status of a redirect on which a probe passes
 	OOMKill  bool `json:",omitzero"` // the kernel has killed one of its processes for memory
