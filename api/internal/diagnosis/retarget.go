@@ -18,6 +18,9 @@ import (
 // portLabels are the settings that name the port of a probe.
 var portLabels = []remedy.Setting{remedy.ProbePort, remedy.ProbeTCP, remedy.ReadyPort, remedy.ReadyTCP}
 
+// portAliases are other spellings of remedy.ProbePort.
+var portAliases = []string{healthcheck.LabelPrefix + "port", healthcheck.LabelPrefix + "https.port"}
+
 // useOpenPort returns the advice for a task that listens on other ports than the one which its spec names.
 func (in Input) useOpenPort(t *api.Task, closed uint16, open []uint16) string {
 	ports := specPorts(t)
@@ -39,6 +42,11 @@ func (in Input) useOpenPort(t *api.Task, closed uint16, open []uint16) string {
 	for _, s := range portLabels {
 		if path := s.Path(); spec.Labels[path[len(path)-1]] == fmt.Sprint(closed) {
 			changes = append(changes, s.To(fmt.Sprint(port)))
+		}
+	}
+	for _, alias := range portAliases {
+		if spec.Labels[alias] == fmt.Sprint(closed) {
+			changes = append(changes, remedy.Change{Setting: remedy.ProbePort, Value: fmt.Sprint(port), Replaces: []string{"label " + alias}})
 		}
 	}
 	probes, _ := healthcheck.Resolve(spec) // valid when it was created
