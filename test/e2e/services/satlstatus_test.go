@@ -55,7 +55,10 @@ func TestCausesOfBrokenServices(t *testing.T) {
 	deploy, stop := d.Background(filepath.Join(harness.Bin, "satl"), "stack", "deploy", "-q", "--detach=false", "--resolve-image", "never", "-c", file, "s")
 	for name, cause := range causes {
 		harness.Eventually(t, 30*time.Second, "stack deploy prints the cause of "+name, func() bool {
-			return strings.Contains(deploy.String(), name+" is down:\n  cause: "+cause.text+"\n")
+			out, report := deploy.String(), ":\n  cause: "+cause.text+"\n"
+			// On a busy machine, the cause is printed while the task still starts.
+			early := strings.Contains(out, name+" is still starting"+report) && strings.Contains(out, name+" is down, for the cause above\n")
+			return early || strings.Contains(out, name+" is down"+report)
 		})
 	}
 	for name, cause := range causes {
