@@ -243,7 +243,6 @@ func beginMaintenance(p *adviceProject) {
 	harness.Touch(p.T, p.dir, "bad")
 }
 
-// answers waits until a client gets a page, although the probe still fails.
 func isReached(p *adviceProject) {
 	harness.Eventually(p.T, time.Minute, "the published port answers", func() bool {
 		_, err := harness.Fetch(fmt.Sprintf("http://127.0.0.1:%d/", p.port))
@@ -251,6 +250,7 @@ func isReached(p *adviceProject) {
 	})
 }
 
+// answers waits until a client gets a page, although the probe still fails.
 func answers(p *adviceProject) {
 	isReached(p)
 	if _, err := os.Stat(filepath.Join(p.dir, "bad")); err != nil {
