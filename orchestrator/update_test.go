@@ -38,6 +38,27 @@ func TestPausedUpdateStaysPaused(t *testing.T) {
 	})
 }
 
+// A new version that needs the old one's lock crashes beside it. The change to stop-first must not fail for such an attempt.
+func TestStopFirstIgnoresAnAttemptBesideTheOldTask(t *testing.T) {
+	for want, later := range map[api.UpdateStatus_UpdateState]func(*api.Task) script{
+		api.UpdateStatus_COMPLETED: good,
+		api.UpdateStatus_PAUSED:    failsAfter(3 * time.Second),
+	} {
+		simulate(t, 1, func(s *sim) {
+			s.create(simSpec(1, func(spec *api.ServiceSpec) { spec.Update.Order = api.UpdateConfig_START_FIRST }))
+			s.awaitServing("v1", 1)
+			s.setScript(failsAfter(3 * time.Second))
+			s.image("v2")
+			s.awaitStatus(api.UpdateStatus_PAUSED)
+			s.awaitServing("v2", 1) // between its crashes
+			s.setScript(later)
+			s.change(func(spec *api.ServiceSpec) { spec.Update.Order = api.UpdateConfig_STOP_FIRST })
+			s.awaitStatus(api.UpdateStatus_UPDATING)
+			s.awaitStatus(want)
+		})
+	}
+}
+
 func TestScalingKeepsTheTargetOfARollback(t *testing.T) {
 	withTwo(t, func(spec *api.ServiceSpec) { spec.Update.FailureAction = api.UpdateConfig_ROLLBACK }, func(s *sim, _, _ *api.Task) {
 		s.setScript(byImage(map[string]func(*api.Task) script{"v2": failsAfter(3 * time.Second)}))

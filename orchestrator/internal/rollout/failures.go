@@ -175,13 +175,25 @@ func RecordEnd(s *snapshot.Snapshot, d *snapshot.Draft) (rollback bool) {
 		return false
 	}
 	tooLittleEvidence := firstCrashWithData(s, t)
-	if tooLittleEvidence && task.End(t.Task) == taskstate.NoEnd {
+	if (tooLittleEvidence || overlappedEarlier(s, t)) && task.End(t.Task) == taskstate.NoEnd {
 		// Its successor decides, and so must not inherit a proof.
 		d.State.Rollout.ProvenAt = time.Time{}
 		return false
 	}
 	d.State.Rollout.Fail(s.Rollout.ID)
 	return !tooLittleEvidence && rollsBack(s, t.Slot)
+}
+
+// overlappedEarlier reports whether an earlier rollout has started a task beside an old one, which this rollout stops first.
+// The overlap may be why it has failed, as with a lock on its data, and why the user has changed the order.
+func overlappedEarlier(s *snapshot.Snapshot, t *snapshot.Task) bool {
+	due := task.StartedAt(t.Task)
+	if s.Rollout.Overlaps || !due.Before(s.Rollout.StartedAt) {
+		return false
+	}
+	return t.Slot.Tasks.Any(func(o *snapshot.Task) bool {
+		return o.HasOlderSpec() && (o.Status.State == api.TaskStateRunning || o.State.Stop.OrderedAt.After(due))
+	})
 }
 
 // wasMeantToEnd reports whether a task has done its work, and is no server that fails to stay in the foreground.
