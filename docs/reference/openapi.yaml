@@ -2141,7 +2141,7 @@ components:
           description: LastPassed reports whether the last probe passed.
         listening:
           type: array
-          description: Listening has the TCP ports that the task listened on while its probe failed, in order.
+          description: Listening has the TCP ports that the task listened on while its probe failed, or that a running one listens on, in order.
           items: {$ref: '#/components/schemas/Listener'}
         passes:
           type: integer
