@@ -22,7 +22,7 @@ func TestImageInStyleOfDaemonless(t *testing.T) {
 	r := startHost(t)
 	r.docker("build", "-q", "-t", "media:1", writeDockerfile(t, "FROM app:1\n"+
 		"LABEL io.daemonless.healthcheck-url=http://localhost:7878/ping org.freebsd.jail.allow.mlock=required\n"))
-	const probe, mlock = "--health-http '/ping' --health-port 7878", "satl.jail.allow.mlock=true"
+	const probe, mlock = "--health-http /ping --health-port 7878", "satl.jail.allow.mlock=true"
 	says := func(line string, wantProbe, wantMlock bool) {
 		t.Helper()
 		out, err := exec.Command("docker", strings.Fields("-H unix://"+r.sock+" "+line)...).CombinedOutput() //nolint:gosec // the test's own lines
