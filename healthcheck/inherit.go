@@ -124,7 +124,7 @@ func (spec Spec) InheritHint(image *v1.HealthConfig) string {
 	if !runs(image) || spec.Inherits() {
 		return ""
 	}
-	return "; its image has a HEALTHCHECK, which it can use"
+	return "; its image has a HEALTHCHECK, which the container label " + LabelInherit + "=true lets it use"
 }
 
 // LongStart returns what a node reports of a STARTING task whose probe p, with its image's

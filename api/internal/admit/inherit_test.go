@@ -34,7 +34,7 @@ func TestImageHealthcheck(t *testing.T) {
 		interval       time.Duration
 		warning        string // its end
 	}{
-		{"checked", "false", 0, "which it can use: `--health-inherit`"},
+		{"checked", "false", 0, "satl.health.inherit=true lets it use: `--health-inherit`"},
 		{"plain", "false", 0, "keeps its share of the traffic"},
 		{"elsewhere", "false", 0, "keeps its share of the traffic"},
 		{"checked", "true", time.Minute, ""},
