@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The shim reaps children while it traces others. If that hides a stop, this test hangs.
+// The shim reaps children while it traces others. Each stop must still wake the tracer, or this test hangs.
 func TestTraceBesideAnotherWaiter(t *testing.T) {
 	const wExited, noChild = 16, 1
 	var finished atomic.Bool
