@@ -141,7 +141,7 @@ func Of(in Input) satl.Diagnosis {
 		d.State, d.Since = satl.Healthy, in.healthySince(slots)
 	}
 	if outage && d.State == satl.Down { // its present trouble may be only the last of several
-		d.Since = earlier(d.Since, d.OutageSince)
+		d.Since = loop.Earlier(d.Since, d.OutageSince)
 	}
 	d.Also = in.otherProblem(d.Problem, certain)
 	if d.Problem == nil && len(troubles) > 0 {
@@ -399,7 +399,7 @@ func (in Input) healthySince(slots []slot) (since time.Time) {
 	for _, s := range slots {
 		at := orchestrator.Since(s.task)
 		if well := condition.Of(s.task).WellSince; well.After(created(s.task)) { // or else the clock of its node is wrong
-			at = earlier(at, well)
+			at = loop.Earlier(at, well)
 		}
 		since = loop.Later(since, at)
 	}

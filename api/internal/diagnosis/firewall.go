@@ -93,7 +93,7 @@ func (in Input) droppedTraffic() trouble {
 				Kind: satl.FirewallDrops, Cause: fault.Line(fmt.Sprintf("%s on node %s drops %s", drop.Firewall, node, what)),
 				Advice: fault.Line(drop.Advice(node)), Node: fault.Line(node),
 				Evidence: []string{"probes pass, because the node does not have to forward them"},
-				At:       earlier(loop.Later(report.Since, swarmspec.Time(in.Service.Meta.CreatedAt)), in.Now),
+				At:       loop.Earlier(loop.Later(report.Since, swarmspec.Time(in.Service.Meta.CreatedAt)), in.Now),
 			})
 		}
 	}

@@ -41,7 +41,7 @@ func (in Input) outageSince(d satl.Diagnosis, lacking bool) time.Time {
 			since = loop.Later(since, orchestrator.Since(t).Add(restart.PolicyOf(t).Delay))
 		}
 	}
-	return earlier(since, in.Now)
+	return loop.Earlier(since, in.Now)
 }
 
 // hasServed reports whether the service has served since the user started it.
@@ -94,13 +94,6 @@ func (in Input) lastServed() time.Time {
 // passed reports whether a task has run and passed its probes.
 func passed(t *api.Task) bool {
 	return t.Status.State >= api.TaskStateRunning && !rejected(t) && condition.Of(t).Passed()
-}
-
-func earlier(a, b time.Time) time.Time {
-	if b.Before(a) {
-		return b
-	}
-	return a
 }
 
 // outageProblem returns why a service is down although all that it waits for is within its deadline.

@@ -55,7 +55,7 @@ func (r *Reader) pauses(tx store.ReadTx) map[string]pauses {
 
 // after returns the pauses that follow from a diagnosis. What is new has happened between the previous pass and now.
 func (p pauses) after(tx store.ReadTx, d satl.Diagnosis, previous, now time.Time) pauses {
-	within := func(at time.Time) time.Time { return loop.Later(earlier(at, now), previous) }
+	within := func(at time.Time) time.Time { return loop.Later(loop.Earlier(at, now), previous) }
 	switch {
 	case d.Job, d.Idle != "":
 		p.Since = cmp.Or(p.Since, now)
@@ -82,17 +82,10 @@ func runningSince(tx store.ReadTx, serviceID string, previous, now time.Time) ti
 	for _, t := range storepeek.TasksOf(tx, serviceID) {
 		runs := t.Status.State == api.TaskStateRunning && t.DesiredState == api.TaskStateRunning
 		if at := orchestrator.Since(t); runs && at.After(previous) {
-			first = earlier(first, at)
+			first = loop.Earlier(first, at)
 		}
 	}
 	return first
-}
-
-func earlier(a, b time.Time) time.Time {
-	if b.Before(a) {
-		return b
-	}
-	return a
 }
 
 // changedPauses returns the pauses that differ from the stored ones after a status of all services. Those of a removed service are zero.

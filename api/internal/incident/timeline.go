@@ -124,7 +124,7 @@ type stroke struct {
 func (p *painting) add(l layer, spans ...span) {
 	for _, s := range spans {
 		// Stored times have no monotonic reading, and a mix would not add up.
-		start, end := loop.Later(s.Start, p.from).Round(0), earlier(s.End, p.to).Round(0)
+		start, end := loop.Later(s.Start, p.from).Round(0), loop.Earlier(s.End, p.to).Round(0)
 		if start.Before(end) {
 			p.strokes = append(p.strokes, stroke{start, end, l, float64(s.lasted()) / float64(s.End.Sub(s.Start))})
 		}

@@ -85,6 +85,14 @@ func Earliest(a, b time.Time) time.Time {
 	return a
 }
 
+// Earlier returns the earlier of two times. Unlike in Earliest, a zero time counts.
+func Earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
 // Later returns the later of two times.
 func Later(a, b time.Time) time.Time {
 	if b.After(a) {
