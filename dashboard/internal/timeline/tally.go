@@ -24,10 +24,10 @@ const (
 // Levels lists them in the order of a legend.
 var Levels = []Level{Up, Degraded, Down, Idle, NoData}
 
-// String returns the level in words.
+// String returns the name that the legend shows.
 func (l Level) String() string { return [...]string{"down", "degraded", "up", "idle", "no data"}[l] }
 
-// Class returns the level as a class of CSS.
+// Class returns the level's CSS class.
 func (l Level) Class() string { return [...]string{"down", "degraded", "up", "idle", "unknown"}[l] }
 
 // tally is how long a service was at each level.
