@@ -39,8 +39,8 @@ var (
 	LinkLoss = Limit{12 * time.Second, time.Second}
 	// PathLoss is the same promise, if only the overlay traffic fails.
 	PathLoss = Limit{12 * time.Second, 3 * time.Second}
-	// Repair: "Traffic returns within 8 seconds of a repair." The manual says that of the data path. The
-	// judges also apply it to a link, and to a daemon or a leader that returns.
+	// Repair: "After you repair a broken path, traffic flows again within 8 seconds." That is the data path.
+	// The judges also apply it to a link, and to a daemon or a leader that returns.
 	Repair = Limit{8 * time.Second, 2 * time.Second}
 	// NewAddress: "The other nodes use the new address within 30 seconds."
 	NewAddress = Limit{30 * time.Second, 5 * time.Second}

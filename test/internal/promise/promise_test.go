@@ -29,7 +29,7 @@ func TestManualHasThePromises(t *testing.T) {
 		{MachineLoss, "cluster.md", "Within %v s, the other nodes send new connections to other tasks"},
 		{LinkLoss, "cluster.md", "Within %v s, each node stops sending new connections"},
 		{PathLoss, "cluster.md", "Within %v s, each node stops sending new connections"},
-		{Repair, "cluster.md", "Traffic returns within %v seconds of a repair"},
+		{Repair, "cluster.md", "After you repair a broken path, traffic flows again within %v seconds"},
 		{Reset, "health/broken-tasks.md", "reset the connections to its tasks within %v seconds"},
 		{ManagerSwitch, "cluster.md", "switch to another manager within %v seconds"},
 		{StopNotice, "known-issues.md", "on other nodes by up to %v seconds"},
