@@ -42,11 +42,11 @@ func human(d time.Duration) string {
 func defaultsTable() [][]string {
 	return [][]string{
 		{"Field", "Default", "Published service", "Meaning"},
-		{"Interval", human(DefaultInterval), human(PublishedInterval), "between the end of a probe and the next"},
-		{"Timeout", human(DefaultTimeout), fmt.Sprintf("%s, or min(%s, interval) if you set the interval", human(PublishedTimeout), human(DefaultTimeout)), "a probe that outlives this is a failure"},
-		{"Retries", fmt.Sprint(DefaultRetries), fmt.Sprint(PublishedRetries), "failures in a row that make it unhealthy"},
-		{"StartPeriod", human(DefaultStartPeriod), "unchanged", "from the start of the main process: failures before the first pass are not counted"},
-		{"StartInterval", fmt.Sprintf("min(interval, %s)", human(MaxStartInterval)), "unchanged", "the wait until the first pass. If it is unset, the preset adds [early probes](preset.md#early-probes)"},
+		{"Interval", human(DefaultInterval), human(PublishedInterval), "the time from the end of one probe to the start of the next"},
+		{"Timeout", human(DefaultTimeout), fmt.Sprintf("%s, or min(%s, interval) if you set the interval", human(PublishedTimeout), human(DefaultTimeout)), "a probe that takes longer counts as failed"},
+		{"Retries", fmt.Sprint(DefaultRetries), fmt.Sprint(PublishedRetries), "how many failed probes in a row make the task unhealthy"},
+		{"StartPeriod", human(DefaultStartPeriod), "unchanged", "the time after the main process starts in which failed probes do not count. It ends early when a probe passes"},
+		{"StartInterval", fmt.Sprintf("min(interval, %s)", human(MaxStartInterval)), "unchanged", "the time between probes until the task has passed one. If you leave it unset, the preset adds [early probes](preset.md#early-probes)"},
 	}
 }
 
@@ -58,7 +58,7 @@ func limitsTable() [][]string {
 		{"output kept", fmt.Sprintf("%d bytes", probe.MaxOutput), "how much of a probe's output each result keeps"},
 		{"output in a task's error", fmt.Sprintf("%d bytes", ReasonOutput), "how much of a probe's output service ps --no-trunc shows"},
 		{"body that a condition sees", fmt.Sprintf("%d KiB", probe.MaxMatch>>10), "a condition sees only this much of the start of a response's body, after decompression"},
-		{"text or regular expression of a condition", fmt.Sprintf("%d bytes", maxText), fmt.Sprintf("an expression compiles to at most %d instructions, about one for each character with counts written out", maxPatternSize)},
+		{"text or regular expression of a condition", fmt.Sprintf("%d bytes", maxText), fmt.Sprintf("a regular expression must also compile to at most %d instructions. Each character takes about one, and repetition multiplies that: `a{100}` takes about 100", maxPatternSize)},
 		{"CA file", fmt.Sprintf("%d MiB", probe.MaxCA>>20), "the largest file that satld accepts. It reads the file again for each probe"},
 		{"gRPC response", fmt.Sprintf("%d KiB", probe.MaxMessage>>10), "applies to the response's message, and to its header"},
 		{"commands being started", fmt.Sprint(DefaultSlots), "how many command probes one node starts at a time. Further probes wait, which does not count as a failure"},
@@ -72,7 +72,7 @@ func limitsTable() [][]string {
 
 // boundsTable shows detection times. TestSpecification checks the code against fixed numbers.
 func boundsTable(t *testing.T) [][]string {
-	rows := [][]string{{"interval", "retries", "sustained failure needed", "worst case out of the pool"}}
+	rows := [][]string{{"interval", "retries", "unhealthy after failing for", "longest time until traffic stops"}}
 	for _, b := range specBounds {
 		s := b.settings(t)
 		rows = append(rows, []string{
@@ -124,8 +124,8 @@ func labelsTable(t *testing.T) [][]string {
 		{labelReplace, "5m", "how long the probe must fail before the task is replaced, as a number of failures or a time; unset: the task is replaced as soon as it loses its traffic"},
 		{labelReturn, "3", "how many passes in a row a task needs to get its traffic back; unset: 1"},
 		{labelStartLimit, "10m", "how long a new task may take to pass, counted from its first probe. Until it has passed, failures do not count toward the retries"},
-		{labelProfile, "automatic", strings.Join(profiles, ", ")},
-		{labelAction, "unroute", strings.Join(actions, ", ")},
+		{labelProfile, "automatic", "selects a [set of defaults](health/profiles.md) for the probe: " + strings.Join(profiles, ", ")},
+		{labelAction, "unroute", "what satld does with an [unhealthy task](health/healthchecks.md): " + strings.Join(actions, ", ")},
 	} {
 		delete(missing, row[0])
 		labels := map[string]string{row[0]: row[1], labelHTTP: "/health"}
@@ -149,14 +149,14 @@ func labelsTable(t *testing.T) [][]string {
 
 // profilesTable shows what each profile does with an HTTP probe.
 func profilesTable(t *testing.T) [][]string {
-	rows := [][]string{{"Profile", "First probe", "Every", "Timeout", "Start fails", "Out of traffic after", "Replaced after", "Worst case out of the pool"}}
+	rows := [][]string{{"Profile", "First probe", "Every", "Timeout", "Start fails", "Out of traffic after", "Replaced after", "Longest time until traffic stops"}}
 	for _, p := range []Profile{Docker, Automatic, Gate} {
 		s := resolved(t, nil, "http=/health profile="+p.String())
-		first, start := NextDelay(Health{}, s), "after StartPeriod and retries failures"
+		first, start := NextDelay(Health{}, s), "when the retries are used up after the start period"
 		pace := human(s.Interval)
 		switch {
 		case p == Gate:
-			start, pace = human(GateBound), fmt.Sprintf("%s, then %s", human(GateInterval), pace)
+			start, pace = "after "+human(GateBound), fmt.Sprintf("%s, then %s", human(GateInterval), pace)
 		case s.StartLimit > 0:
 			start = human(s.StartLimit) + " after the first probe"
 		}

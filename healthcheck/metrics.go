@@ -21,15 +21,15 @@ func newMetrics(reg prometheus.Registerer, late func() float64) metrics {
 	m := metrics{
 		verdicts: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 			Name: "satl_health_verdicts_total",
-			Help: "Changes of verdict on this node, by the new verdict.",
+			Help: "Changes in the health of this node's containers, by the new verdict.",
 		}, []string{"verdict"}),
 		probes: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 			Name: "satl_health_probes_total",
-			Help: "Judged probes on this node, by result: pass, fail, or error (could not run, or exceeded its timeout).",
+			Help: "Probes on this node that were used to decide a container's health, by result: pass, fail, or error (could not run, or exceeded its timeout).",
 		}, []string{"result"}),
 	}
 	m.checks = promauto.With(reg).NewCounter(prometheus.CounterOpts{
-		Name: "engine_daemon_health_checks_total", Help: "Judged probes on this node.",
+		Name: "engine_daemon_health_checks_total", Help: "Probes on this node that were used to decide a container's health.",
 	})
 	m.failed = promauto.With(reg).NewCounter(prometheus.CounterOpts{
 		Name: "engine_daemon_health_checks_failed_total", Help: "Failed probes on this node.",

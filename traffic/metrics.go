@@ -27,12 +27,12 @@ func newMetrics(r prometheus.Registerer) metrics {
 	m := metrics{
 		applies:   prometheus.NewCounterVec(prometheus.CounterOpts{Name: "satl_traffic_applies_total", Help: "Writes to the packet filter, by result."}, []string{"result"}),
 		seconds:   prometheus.NewHistogram(prometheus.HistogramOpts{Name: "satl_traffic_apply_seconds", Help: "Duration of writes to the packet filter.", Buckets: prometheus.ExponentialBuckets(0.001, 2, 12)}),
-		drift:     prometheus.NewCounter(prometheus.CounterOpts{Name: "satl_traffic_drift_total", Help: "Audits that failed or found the packet filter changed by another program."}),
+		drift:     prometheus.NewCounter(prometheus.CounterOpts{Name: "satl_traffic_drift_total", Help: "Periodic checks of the packet filter that failed, or found that another program had changed the rules."}),
 		healthy:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "satl_traffic_healthy", Help: "1 while the packet filter is up to date."}),
 		serving:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "satl_traffic_serving", Help: "Backends that are serving."}),
 		ejected:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "satl_traffic_ejected", Help: "Tasks of this node that are ejected."}),
 		ejections: prometheus.NewCounter(prometheus.CounterOpts{Name: "satl_traffic_ejections_total", Help: "Ejections of this node's tasks."}),
-		pools:     prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "satl_traffic_pools", Help: "Published ports, by whether they have endpoints (served) or not (empty)."}, []string{"state"}),
+		pools:     prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "satl_traffic_pools", Help: "Published ports, by whether they have a container to forward to (served) or not (empty)."}, []string{"state"}),
 	}
 	if r != nil {
 		r.MustRegister(m.applies, m.seconds, m.drift, m.healthy, m.serving, m.ejected, m.ejections, m.pools)

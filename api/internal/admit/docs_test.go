@@ -11,6 +11,7 @@ import (
 	"satld/cluster/allocator"
 	"satld/executor"
 	"satld/healthcheck"
+	"satld/internal/host/display"
 	"satld/internal/host/platform"
 	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
@@ -30,7 +31,7 @@ func TestDocsListTheLabels(t *testing.T) {
 	missing := slices.DeleteFunc(slices.Clone(knownLabels), func(l string) bool { return healthcheck.IsLabel(l) || healthcheck.IsReadyLabel(l) })
 	for name, labels := range map[string][][3]string{
 		"containers": {
-			{healthcheck.ReadyPrefix + "*", "satl.ready.http=/ready", "a [readiness probe](health/readiness.md), which only decides on traffic"},
+			{healthcheck.ReadyPrefix + "*", "satl.ready.http=/ready", "a [readiness probe](health/readiness.md), which takes a failing task out of traffic, but does not replace it"},
 			{apps.LabelHealth, "true", "reports [one health status](health/applications.md) for the whole stack or project. It also works as a service label"},
 			{apps.LabelFile, "/run/health", "does the same, and also reads this status file, in which the application reports its own health"},
 			{platform.ImageLabel, "linux/amd64", "the platform of a service's image; unset: the best one for each node"},
@@ -42,15 +43,15 @@ func TestDocsListTheLabels(t *testing.T) {
 			{preset.Label, preset.Production, "gives the service the [recommended settings](health/preset.md), and `none` turns them off; unset: the cluster's setting applies"},
 			{facts.LabelFilled, "eject,dns-vip", "satld lists here which settings the preset has filled in. `satl compose` writes `compose-times` here for a service with a healthcheck"},
 			{facts.Label, "migration", "`satl compose` and satld record here what Docker's settings cannot express, such as that the service is a migration"},
-			{healthcheck.LabelDrain, "5s", "how long a task keeps running between the end of its traffic and its [stop](health/stopping.md), at most " + maxDrain.String() + "; unset: until clients have left"},
+			{healthcheck.LabelDrain, "5s", "how long a task keeps running between the end of its traffic and its [stop](health/stopping.md), at most " + display.Duration(maxDrain) + "; unset: until clients have stopped using the task"},
 			{healthcheck.LabelFailOpen, "true", "while no task is healthy, all running tasks [get traffic](health/traffic.md)"},
 			{healthcheck.LabelAppHealth, "true", "published ports [avoid the nodes](health/applications.md#keep-traffic-from-an-unhealthy-node) on which the service's application is unhealthy"},
 			{healthcheck.LabelEject, "true", "a failing task [leaves traffic](health/broken-tasks.md#ejection) before its probe has found it unhealthy; unset: the cluster's setting applies"},
 			{healthcheck.LabelKeepConnections, "true", "a task that is taken out of traffic keeps its [open connections and its address](health/broken-tasks.md#open-connections)"},
-			{healthcheck.LabelReplaceParallelism, "1", "how many unhealthy tasks are [replaced](health/replacement.md) at a time; unset: all, or few with the preset or fail-open"},
+			{healthcheck.LabelReplaceParallelism, "1", "how many unhealthy tasks are [replaced](health/replacement.md) at a time; unset: no limit. But if the service has the preset or fails open, the default is half the number of serving tasks, and at least 1"},
 			{healthcheck.LabelRequires, "db,cache", "failures [do not count](health/required-services.md) while one of these services is down. It also works as a container label"},
-			{orchestrator.LabelMaxDelay, "5m", "the restart delay [doubles](health/replacement.md) with each failure in a row, up to this time, which can be at most " + maxBackoff.String()},
-			{orchestrator.LabelResetAfter, "2m", "how long a task must run before the restart delay returns to its first value; unset: " + orchestrator.DefaultResetAfter.String()},
+			{orchestrator.LabelMaxDelay, "5m", "the restart delay [doubles](health/replacement.md) with each failure in a row, up to this time, which can be at most " + display.Duration(maxBackoff)},
+			{orchestrator.LabelResetAfter, "2m", "how long a task must run before the restart delay returns to its first value; unset: " + display.Duration(orchestrator.DefaultResetAfter)},
 			{healthcheck.LabelNotReady, "true", "the service's names [also lead to starting and unhealthy tasks](dns.md#peers-that-must-meet-before-they-are-healthy), for clusters whose members must find each other first"},
 			{allocator.LabelNameVIP, "true", "the name resolves to the [virtual IP](addresses.md#virtual-ips)"},
 			{portaddr.Label, "127.0.0.1:5432:5432", "publishes these ports, separated by commas, [only on their addresses](addresses.md#ports-on-one-address); a change replaces the tasks"},

@@ -40,7 +40,7 @@ func TestDocsListTheLimits(t *testing.T) {
 		{"releases", fmt.Sprint(limits.StackReleases), "the [releases](releases.md) of one stack; the oldest are deleted, except for the one that a rollback returns to. The same number of deploys of a stack can run at once, and a further one aborts the oldest"},
 		size(limits.Revisions, "the revisions of all services, not counting each service's current and stable revision; the oldest are deleted"),
 		{"log readers", fmt.Sprint(limits.LogReaders), "open logs of containers on one node. Further requests get status 503. Reading the logs of a service or task counts as 4, plus 1 for each of its containers on that node"},
-		size(limits.LogBacklog, "the output of other nodes that the leader holds for one reader. When that is full, the nodes wait with sending, but their containers keep running"),
+		size(limits.LogBacklog, "the log output from other nodes that the leader buffers for one reader. While the buffer is full, those nodes pause sending, but their containers keep running"),
 		{"metrics readers", fmt.Sprint(limits.MetricsReaders), "requests for `/metrics` that wait at the same time. satld serves them one after the other, within a minute. Further requests get status 503"},
 	})
 }

@@ -20,25 +20,25 @@ func describe(name, help string, labels ...string) *prometheus.Desc {
 
 // Of the whole cluster, on each manager.
 var (
-	serving   = describe("satl_service_tasks_serving", "Tasks that get traffic on their own merit; 0 for a job.", "service")
+	serving   = describe("satl_service_tasks_serving", "Tasks that are serving, without unhealthy ones that get traffic only as a fallback; 0 for a job.", "service")
 	stable    = describe("satl_service_tasks_stable", "Serving tasks that are not part of a crash loop.", "service")
 	desired   = describe("satl_service_tasks_desired", "Tasks that should serve; 0 for a job.", "service")
 	state     = describe("satl_service_state", "1 for the service's state, 0 for the others: down, degraded, updating, healthy.", "service", "state")
 	problem   = describe("satl_service_problem", "1 for the kind of problem that keeps tasks from serving; absent without one.", "service", "kind")
-	restarts  = describe("satl_service_restarts", "Tasks that were replaced after a failure since the spec changed. A gauge: it falls when slots are removed.", "service")
-	remaining = describe("satl_service_restarts_remaining", "The smallest restart budget that a slot has left; absent without a limit.", "service")
+	restarts  = describe("satl_service_restarts", "Tasks that were replaced after a failure since the spec changed. A gauge: it falls when the service is scaled down.", "service")
+	remaining = describe("satl_service_restarts_remaining", "The smallest restart budget that any replica has left; absent without a limit.", "service")
 	problems  = describe("satl_cluster_problems", "Problems of the cluster itself, such as a node that is down or a broken data path.")
 	rollout   = describe("satl_service_rollout_state", "1 for the state of the last rollout: updating, canaries_held, paused, completed, rollback_started, rollback_paused or rollback_completed.", "service", "state")
 )
 
 // Of this node.
 var (
-	probes   = describe("satl_service_probes_total", "Judged probes of the service's tasks on this node, by result: pass, fail or error.", "service", "result")
+	probes   = describe("satl_service_probes_total", "Probes on this node that were used to decide the health of the service's tasks, by result: pass, fail or error.", "service", "result")
 	duration = describe("satl_service_probe_duration_seconds", "Duration of the probes of the service's tasks on this node. A histogram.", "service")
 
-	diskSize  = describe("satl_disk_size_bytes", "Size of the disk of the state directory, with an empty label, or of a volume in use that has its own space.", "volume")
+	diskSize  = describe("satl_disk_size_bytes", "Size of the state directory's disk, for which the label volume is empty, and of each volume in use that has its own space.", "volume")
 	diskFree  = describe("satl_disk_free_bytes", "Free space of each disk in satl_disk_size_bytes.", "volume")
-	diskShort = describe("satl_disk_short", "1 if such a disk is short of space, by level: low or full; absent otherwise.", "volume", "level")
+	diskShort = describe("satl_disk_short", "1 if a disk in satl_disk_size_bytes is short of space, by level: low or full; absent otherwise.", "volume", "level")
 )
 
 // Describe implements prometheus.Collector. What Collect returns depends on the node's role.
