@@ -194,6 +194,9 @@ func (in Input) otherProblem(first *satl.Problem, certain []trouble) *satl.Probl
 		return nil
 	}
 	for _, t := range []trouble{slices.MaxFunc(certain, bySince), slices.MinFunc(certain, bySince)} {
+		if t.since.Equal(certain[0].since) { // it is the first, which has been explained
+			continue
+		}
 		p := t.explain()
 		_, examined := in.Evidence[p.TaskID]
 		vague := !examined && p.Kind == satl.ProbeFails

@@ -81,10 +81,8 @@ func renderRelease(s *stacks.Stack, r *stacks.Release) satl.Release {
 // addStacks adds the state of the selected stacks to a status.
 func (h *Handler) addStacks(status *satl.Status, selected func(name string) bool) {
 	h.Cluster.Store().View(func(tx store.ReadTx) {
-		for _, name := range stacks.Names(tx) {
-			if selected(name) {
-				addStack(status, stacks.Read(tx, orchestrator.Revisions, name, status.At))
-			}
+		for _, s := range stacks.ReadEach(tx, orchestrator.Revisions, selected, status.At) {
+			addStack(status, s)
 		}
 	})
 }

@@ -61,9 +61,27 @@ type Revisions func(tx store.ReadTx, serviceID string) revision.History
 
 // Read returns a stack with the present outcome of its current release. It is valid until tx ends.
 func Read(tx store.ReadTx, revisions Revisions, name string, now time.Time) *Stack {
+	return read(tx, revisions, name, Services(tx, name), now)
+}
+
+// ReadEach is like Read for each selected stack, in the order of their names. It lists the services only once.
+func ReadEach(tx store.ReadTx, revisions Revisions, selected func(name string) bool, now time.Time) (all []*Stack) {
+	services := map[string][]*api.Service{}
+	for svc := range storepeek.EachService(tx) {
+		if name := Of(&svc.Spec); name != "" && selected(name) {
+			services[name] = append(services[name], svc)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(services)) {
+		all = append(all, read(tx, revisions, name, services[name], now))
+	}
+	return all
+}
+
+func read(tx store.ReadTx, revisions Revisions, name string, services []*api.Service, now time.Time) *Stack {
 	s := &Stack{Name: name, tx: tx, revisions: revisions, now: now}
 	s.Running, _ = deploys.Running(tx, name) // the leader logs one that cannot be read, which must block no other
-	s.readServices()
+	s.setServices(services)
 	if len(s.live) == 0 {
 		return s
 	}
@@ -79,9 +97,11 @@ func Read(tx store.ReadTx, revisions Revisions, name string, now time.Time) *Sta
 	return s
 }
 
-func (s *Stack) readServices() {
+func (s *Stack) readServices() { s.setServices(Services(s.tx, s.Name)) }
+
+func (s *Stack) setServices(services []*api.Service) {
 	s.live = map[string]service{}
-	for _, svc := range Services(s.tx, s.Name) {
+	for _, svc := range services {
 		s.live[svc.Spec.Annotations.Name] = service{svc, s.revisions(s.tx, svc.ID)}
 	}
 }
