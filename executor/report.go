@@ -94,7 +94,7 @@ func (rep *reporter) collect(c *Container, rec Record, step string) Report {
 		r.Detail = "The task could not be started: see the error of the task."
 	case !rec.State.Live() && (rec.Phase.Passed() || !probed):
 		r.Step = stepApply
-		r.Detail = fmt.Sprintf("The process ended with exit code %d during its rollout: see its console.", rec.ExitCode)
+		r.Detail = fmt.Sprintf("The process ended with exit code %d during its rollout: see its log.", rec.ExitCode)
 	default:
 		r.Step = stepGate
 	}

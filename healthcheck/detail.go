@@ -47,9 +47,9 @@ func (e Evidence) cause() string {
 	case c != nil && c.OOMKilled:
 		return "The task ran out of memory and was killed: raise its memory limit, or reduce what it uses."
 	case c != nil && c.State == "exited" && c.ExitCode != nil:
-		return fmt.Sprintf("The process ended with exit code %d before a probe passed: its console says why.", *c.ExitCode)
+		return fmt.Sprintf("The process ended with exit code %d before a probe passed: its log says why.", *c.ExitCode)
 	case c != nil && c.State == "exited":
-		return "The process ended before a probe passed: its console says why."
+		return "The process ended before a probe passed: its log says why."
 	case len(e.ProbeSequence) == 0:
 		return "The task ended before its first probe."
 	}
@@ -124,9 +124,9 @@ func StatusCause(code int) string {
 	case code == 503:
 		return "The application was not ready until the end (503): find out what it waits for, or allow more time."
 	case code == 502, code == 504:
-		return fmt.Sprintf("The application answers as a proxy that gets no response from its upstream (%d): its console may say which one.", code)
+		return fmt.Sprintf("The application answers as a proxy that gets no response from its upstream (%d): its log may say which one.", code)
 	case code >= 500:
-		return fmt.Sprintf("The application fails at the health path (%d): its console may say why.", code)
+		return fmt.Sprintf("The application fails at the health path (%d): its log may say why.", code)
 	case code >= 400:
 		return fmt.Sprintf("The application answers the check with a client error (%d): let the health path answer 200.", code)
 	case code >= 300:
