@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/facts"
 )
 
 // maxNames is how many names a change lists, and maxName the length of each.
@@ -56,6 +58,10 @@ func Changes(before, after *api.ServiceSpec) []string {
 	field(&d, "update settings", &a.Update, &b.Update)
 	field(&d, "rollback settings", &a.Rollback, &b.Rollback)
 	field(&d, "forced update", &a.Task.ForceUpdate, &b.Task.ForceUpdate)
+	if len(d) > 0 || !maps.Equal(x.Labels, y.Labels) { // satld's own label only follows those changes
+		delete(a.Annotations.Labels, facts.LabelFilled)
+		delete(b.Annotations.Labels, facts.LabelFilled)
+	}
 	named(&d, "labels", &a.Annotations.Labels, &b.Annotations.Labels)
 	named(&d, "container labels", &x.Labels, &y.Labels)
 	field(&d, "other settings", a, b)

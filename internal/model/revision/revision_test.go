@@ -13,6 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/facts"
 	"satld/internal/model/taskopts"
 	"satld/internal/store/limits"
 	"satld/internal/store/storepeek"
@@ -182,6 +183,9 @@ func TestChanges(t *testing.T) {
 		"environment -A -B +c +d +e +f and 2 more": func(_ *api.ServiceSpec, c container) { c.Env = strings.Fields("c d e f g h") },
 		"secrets +key, command": func(_ *api.ServiceSpec, c container) {
 			c.Secrets, c.Args = []*api.SecretReference{{SecretName: "key"}}, []string{"--password=SECRET"}
+		},
+		"container labels +satl.health.start-limit": func(s *api.ServiceSpec, c container) {
+			c.Labels, s.Annotations.Labels[facts.LabelFilled] = map[string]string{"satl.health.start-limit": "10m"}, "order"
 		},
 		"container labels +token": func(_ *api.ServiceSpec, c container) { c.Labels = map[string]string{"token": "SECRET"} },
 		"forced update":           func(s *api.ServiceSpec, _ container) { s.Task.ForceUpdate++ },
