@@ -464,3 +464,11 @@ func TestSecondCause(t *testing.T) {
 		}
 	}
 }
+
+func TestReservationBesideTheLargestNode(t *testing.T) {
+	w := newWorld()
+	w.Nodes["n1"].Description.Resources = &api.Resources{NanoCPUs: 2e9, MemoryBytes: 1 << 30}
+	if got := w.reserved(&api.Resources{NanoCPUs: 4e9}); len(got) != 1 || got[0] != "it reserves 4 CPUs, and the largest node has 2" {
+		t.Errorf("got %q", got)
+	}
+}

@@ -48,8 +48,7 @@ func (in Input) placementProblem(t *api.Task) *satl.Problem {
 	case refusals.Has(taskstate.NoResources):
 		p.Cause, p.Evidence = "no node has room for what it reserves", []string{status}
 		if r := t.Spec.Resources; r != nil && r.Reservations != nil {
-			p.Evidence = append(p.Evidence, fmt.Sprintf("it reserves %s of memory and %g CPUs",
-				units.BytesSize(float64(r.Reservations.MemoryBytes)), float64(r.Reservations.NanoCPUs)/1e9))
+			p.Evidence = append(p.Evidence, in.reserved(r.Reservations)...)
 		}
 		p.Advice = fmt.Sprintf("Reserve less (%s, %s), or add a node.", in.words().Name(remedy.ReservedMemory), in.words().Name(remedy.ReservedCPU))
 	case refusals.Has(taskstate.PortInUse):
@@ -60,6 +59,24 @@ func (in Input) placementProblem(t *api.Task) *satl.Problem {
 		p.Advice = "Use fewer replicas, or replace the network by one with a larger subnet."
 	}
 	return p
+}
+
+// reserved compares each reservation with the most that a node has in all.
+func (in Input) reserved(r *api.Resources) (evidence []string) {
+	var most api.Resources
+	for _, n := range in.Nodes {
+		if d := n.Description; d != nil && d.Resources != nil && available(n) {
+			most.MemoryBytes, most.NanoCPUs = max(most.MemoryBytes, d.Resources.MemoryBytes), max(most.NanoCPUs, d.Resources.NanoCPUs)
+		}
+	}
+	if r.MemoryBytes > 0 {
+		evidence = append(evidence, fmt.Sprintf("it reserves %s of memory, and the largest node has %s",
+			units.BytesSize(float64(r.MemoryBytes)), units.BytesSize(float64(most.MemoryBytes))))
+	}
+	if r.NanoCPUs > 0 {
+		evidence = append(evidence, fmt.Sprintf("it reserves %g CPUs, and the largest node has %g", float64(r.NanoCPUs)/1e9, float64(most.NanoCPUs)/1e9))
+	}
+	return evidence
 }
 
 // awaitsOldRoom reports whether the new task of a rollout only waits for room that an old one is going to leave. The
