@@ -106,7 +106,7 @@ type Diagnosis struct {
 	Version uint64 // as Version.Index of `service inspect`
 	Job     bool   `json:",omitempty"` // it runs to completion; Serving, Stable and Desired are 0
 
-	// Probed means that its spec has a probe, so a task that runs is ready.
+	// Probed means that it has a probe, so a task that runs is ready.
 	Probed bool `json:",omitempty"`
 	// Ports are the published ones, such as "*:8080->80/tcp". Consecutive ones are joined into a range.
 	Ports []string `json:",omitempty"`

@@ -1977,7 +1977,7 @@ components:
           items: {type: string}
         Probed:
           type: boolean
-          description: Probed means that its spec has a probe, so a task that runs is ready.
+          description: Probed means that it has a probe, so a task that runs is ready.
         Problem:
           $ref: '#/components/schemas/Problem'
           description: Problem is why tasks do not serve. A broken service has one. So has one that is updating while the probes of a new task fail, which may still be a slow start.

@@ -30,8 +30,11 @@ func ProbeOf(t *api.Task) (healthcheck.Settings, bool) {
 	return p.Settings, err == nil && p.Probed
 }
 
-// probed reports whether the spec of the service has a probe.
+// probed reports whether the service has a probe. Only a task that has run knows whether it inherits one from its image.
 func (in Input) probed() bool {
+	if slices.ContainsFunc(in.Tasks, func(t *api.Task) bool { return condition.Of(t).Unprobed && !in.outdated(t) }) {
+		return false
+	}
 	_, probed := ProbeOf(&api.Task{Spec: in.Service.Spec.Task, ServiceAnnotations: in.Service.Spec.Annotations, Endpoint: in.Service.Endpoint})
 	return probed
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
+	"satld/internal/model/condition"
 	"satld/internal/model/taskstate"
 	"satld/orchestrator"
 )
@@ -84,5 +85,16 @@ func TestExcusedCrashIsNoFailure(t *testing.T) {
 	w.task(api.TaskStateStarting, -1, -1)
 	if d := Of(w.Input); d.State != satl.Updating || !d.LastFailure.Tentative || !strings.Contains(d.LastFailure.Cause, "not counted, because db") {
 		t.Errorf("after the verdict: %s, %+v", d.State, d.LastFailure)
+	}
+}
+
+func TestProbeThatTheImageLacks(t *testing.T) {
+	for _, lacks := range []bool{false, true} {
+		w := newWorld()
+		w.Service.Spec.Task.GetContainer().Labels = map[string]string{"satl.health.inherit": "auto"}
+		condition.Condition{Unprobed: lacks}.Put(&w.task(api.TaskStateRunning, 3, 2).Status)
+		if got := Of(w.Input).Probed; got == lacks {
+			t.Errorf("image lacks a probe: %t; Probed: %t", lacks, got)
+		}
 	}
 }
