@@ -55,7 +55,10 @@ func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher)
 	v := &volumes.Handler{
 		Volumes: cfg.Volumes, Containers: cfg.Containers, Cluster: c, Catalog: cfg.VolumeCatalog, Operator: cfg.VolumeOps, Events: events, Log: log,
 	}
-	examiner := diagnosis.Examiner{Cluster: c, Observed: cfg.Observed, FilterProblem: cfg.FilterProblem, Containers: cfg.Containers, IgnoredLabels: admit.IgnoredLabels, Log: log}
+	examiner := diagnosis.Examiner{
+		Cluster: c, Observed: cfg.Observed, FilterProblem: cfg.FilterProblem, Containers: cfg.Containers,
+		IgnoredLabels: admit.IgnoredLabels, VirtualIPs: joiner.Catalog.VirtualIPs, Log: log,
+	}
 	if v, ok := cfg.Volumes.(interface{ Disks() []diskspace.Disk }); ok { // Volumes is released, and cannot grow
 		examiner.Disks = v.Disks
 	}

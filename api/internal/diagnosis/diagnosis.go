@@ -53,7 +53,7 @@ type Input struct {
 
 	watches map[string]orchestrator.Watch // of a selected service
 	upSince map[string]time.Time          // see readUpSince
-	servers map[uint16][]string           // see addServers
+	servers []server                      // see addServers
 
 	neighbours  neighbours   // see readNeighbours
 	apart       *satl.Note   // see readApart

@@ -262,7 +262,7 @@ func TestOf(t *testing.T) {
 			},
 			satl.Down, 3600, "image web:1 is not available", "No such image",
 		},
-		"cannot start": {func(w *world) { w.failed("start container: no such user", 0) }, satl.Down, 3600, "cannot be started: start container: no such user", ""},
+		"cannot start": {func(w *world) { w.failed("start container: no such user", 0) }, satl.Down, 3600, "cannot be started: no such user", ""},
 		"unmet constraint": {
 			func(w *world) { w.constrain("node.hostname==n1", "node.labels.gpu==true") },
 			satl.Down, 50, "no node meets the constraint node.labels.gpu==true", "`satl node update --label-add gpu=true n1`",

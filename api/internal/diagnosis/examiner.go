@@ -56,6 +56,7 @@ type Examiner struct {
 	Containers    interface{ List() []executor.Snapshot } // of this node
 	Disks         func() []diskspace.Disk                 // of this node; may be nil
 	IgnoredLabels func(labels map[string]string) []string // may be nil
+	VirtualIPs    func() func(*api.Service) []swarm.EndpointVirtualIP
 	Log           *slog.Logger
 }
 

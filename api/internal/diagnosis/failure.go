@@ -4,6 +4,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -155,6 +156,9 @@ func (in Input) adviceOnDeadline(t *api.Task) string {
 	return fmt.Sprintf("See what its probes get with %s, and what it logs with %s.", command("health", in.name()), command("service", "logs", in.name()))
 }
 
+// unknownUser matches the error of a start with a user or group that the image lacks.
+var unknownUser = regexp.MustCompile(`unable to find (?:user|group) `)
+
 // failure returns why a task has failed.
 func (in Input) failure(t *api.Task) *satl.Problem {
 	e, status := in.evidence(t), fault.Line(orchestrator.ErrorOf(t))
@@ -181,12 +185,14 @@ func (in Input) failure(t *api.Task) *satl.Problem {
 		return in.about(t, p)
 	}
 	p := &satl.Problem{
-		Kind: satl.StartFails, Cause: "cannot be started: " + status,
+		Kind: satl.StartFails, Cause: "cannot be started: " + strings.TrimPrefix(status, "start container: "), // one cause, whichever step has met it
 		Advice: fmt.Sprintf("Check its command, user, mounts and devices with %s, and that node %s has them.",
 			command("service", "inspect", "--pretty", in.name()), in.Host(t.NodeID)),
 	}
 	if m, found := in.createdSource(matching([]string{status}, notAFile)); found {
 		p.Advice = checkSource(m)
+	} else if unknownUser.MatchString(status) {
+		p.Advice = "The image has no such user or group. Create it in the image, or give a number instead of its name. Then " + in.words().Redeploy() + "."
 	}
 	return in.about(t, p)
 }
@@ -263,6 +269,8 @@ func (in Input) defective(d program.Defect, evidence ...string) *satl.Problem {
 	cause, advice := d.Explain()
 	if m, found := in.createdSource([]string{d.Program}); found {
 		advice = checkSource(m)
+	} else {
+		advice += " Then " + in.words().Redeploy() + "."
 	}
 	return &satl.Problem{Kind: satl.StartFails, Cause: "cannot be started: " + fault.Line(cause), Advice: advice, Evidence: evidence}
 }
@@ -271,12 +279,12 @@ func (in Input) defective(d program.Defect, evidence ...string) *satl.Problem {
 func (in Input) exits(code int, e healthcheck.Evidence) *satl.Problem {
 	p := &satl.Problem{
 		Kind: satl.Exits, Cause: fmt.Sprintf("crashes with exit code %d", code),
-		Advice: "Its last log lines usually name the error. " + in.wholeLog(),
+		Advice: "Correct the error that its last log lines name, and " + in.words().Redeploy() + ". " + in.wholeLog(),
 	}
 	switch signal := syscall.Signal(code - 128); {
 	case code == 0:
 		p.Cause = "exits with code 0, and is restarted"
-		p.Advice = "Keep the application in the foreground. If it is meant to end, like a migration, say so" + in.how(remedy.NoRestart.On())
+		p.Advice = in.commandAdvice() + "Keep the application in the foreground. If it is meant to end, like a migration, say so" + in.how(remedy.NoRestart.On())
 	case code < 0:
 		p.Cause = "has ended with an unknown exit code"
 		p.Advice = "Its node has lost the exit status, as when satld's shim is killed. See the log of satld there."
@@ -295,4 +303,17 @@ func (in Input) exits(code int, e healthcheck.Evidence) *satl.Problem {
 		in.withLog(p, e)
 	}
 	return in.withResources(in.withMounts(p, e), e)
+}
+
+// commandAdvice returns a sentence and a space if the command of a service may not start its application, or "".
+func (in Input) commandAdvice() string {
+	c := in.Service.Spec.Task.GetContainer()
+	switch argv := slices.Concat(c.Command, c.Args); {
+	case in.local: // its spec lacks the command
+	case len(argv) == 0:
+		return "It runs its image's CMD, so check that this starts the application: a Dockerfile without one inherits that of its base image. "
+	case slices.Contains(argv, "&&"):
+		return "Its command runs without a shell, so nothing after && is started: put the command in quotes after sh -c. "
+	}
+	return ""
 }

@@ -3,35 +3,28 @@
 package diagnosis
 
 import (
-	"context"
-	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/api/apps"
 	"satld/api/satl"
 	"satld/healthcheck"
-	"satld/internal/model/replica"
-	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
 )
 
+// These match how common programs word a kind of mistake. Only advice depends on them.
 var (
-	// refusal matches how programs word ECONNREFUSED.
-	refusal = regexp.MustCompile(`(?i)refused|(?:failed to|can't|cannot|could not) connect`)
-	// loopback matches a name of the task itself.
-	loopback = regexp.MustCompile(`\blocalhost\b|\b127\.0\.0\.1\b|(?:^|[^\w:])::1\b`)
-	// loopbackPort matches that with a port, as in localhost:5432 or "localhost" (127.0.0.1), port 5432.
-	loopbackPort = regexp.MustCompile(`(?:` + loopback.String() + `)(?:\]?:|['")]*,? port[ =])(\d{1,5})\b`)
-	// notInstalled matches how interpreters, linkers and shells say that they lack code.
 	notInstalled = regexp.MustCompile(`(?i)no module named|cannot find (?:module|package)|cannot load such file|can't locate \S+ in @INC|` +
 		`ClassNotFoundException|NoClassDefFoundError|loading shared librar|cannot open shared object|shared object \S+ not found|` +
 		`command not found|executable file not found|sh: (?:(?:line )?\d+: )?(?:exec: )?(?:line \d+: )?\S+: not found`)
+	badSyntax    = regexp.MustCompile(`(?i)\b(?:syntax|indentation|parse|name|reference) ?error|unknown directive`)
+	noSuchFile   = regexp.MustCompile(`(?i)no such file|ENOENT`)
+	readOnly     = regexp.MustCompile(`(?i)read-only file ?system|EROFS|no usable temporary directory`)
+	loginRefused = regexp.MustCompile(`(?i)authentication failed|access denied for user|no password supplied|WRONGPASS|NOAUTH`)
+	unset        = regexp.MustCompile(`(?i)KeyError|\b(?:not (?:set|defined)|un(?:set|defined|bound)|required|missing|must (?:be set|set|specify))\b`)
+	variableName = regexp.MustCompile(`\b[A-Z][A-Z\d]*(?:_[A-Z\d]+)+\b|KeyError: '[A-Z]+\b`)
 )
 
 // wholeLog returns a sentence with the command that shows the log.
@@ -39,109 +32,96 @@ func (in Input) wholeLog() string {
 	return command("service", "logs", in.name()) + " shows the whole log."
 }
 
-// withLog puts the step that a task's log suggests before the advice of its problem.
+// withLog puts the step that a task's log suggests before the advice of its problem. A step never quotes the log,
+// because not everyone who sees advice may read that.
 func (in Input) withLog(p *satl.Problem, e healthcheck.Evidence) *satl.Problem {
 	if e.Console == nil || p.Kind != satl.Exits && p.Kind != satl.ProbeFails {
 		return p
 	}
-	var step string
-	switch port := refusedAtHome(e); {
-	case notInstalled.MatchString(complaintIn(stderrLast(e.Console))):
-		step = "Its log says that a module, library or program is missing. Unless the name is wrong, add it to the image, and " + in.words().Rebuild() + "."
-	case len(in.servers[port]) > 0:
-		names := strings.Join(in.servers[port], " or ")
-		step = fmt.Sprintf("It connects to port %d of localhost, which is the task itself, but %s listens on that port. Use the host name %[2]s instead%s.",
-			port, names, in.loopbackVariables())
-	default:
-		return p
+	finders := []func(healthcheck.Evidence) string{in.stepForComplaint, in.stepForName, in.stepForRefusal, in.stepForVariable}
+	if p.Kind == satl.Exits { // a running web server logs a missing file for any wrong URL
+		finders = append(finders, in.stepForFile)
 	}
-	p.Advice = fault.Line(step) + " If that is not the reason: " + p.Advice
+	for _, stepFor := range finders {
+		step := stepFor(e)
+		if step == "" {
+			continue
+		}
+		if p.Kind == satl.Exits { // its other advice is only a vaguer step
+			p.Advice = in.wholeLog()
+		}
+		p.Advice = fault.Line(step) + " If that is not the reason: " + p.Advice
+		break
+	}
 	return p
 }
 
-// refusedAtHome returns the port of its own loopback that a task has last failed to connect to, and on which it does not listen, or 0.
-func refusedAtHome(e healthcheck.Evidence) uint16 {
-	if e.Console == nil {
-		return 0
+// stepForComplaint returns the step for the line of a log that reports its error, or "".
+func (in Input) stepForComplaint(e healthcheck.Evidence) string {
+	switch complaint := complaintIn(stderrLast(e.Console)); {
+	case notInstalled.MatchString(complaint):
+		return "Its log says that a module, library or program is missing. " + in.hiddenByMounts() +
+			"Unless the name is wrong, add it to the image, and " + in.words().Rebuild() + "."
+	case loginRefused.MatchString(complaint):
+		return "A server refuses its login. Give it the user and the password that the server has. " +
+			"A database takes its password from the environment only when it starts with an empty volume: later, change it in the database."
+	case readOnly.MatchString(complaint):
+		return in.stepForReadOnly(complaint)
 	}
-	for _, line := range slices.Backward(matching(e.Console.Lines, refusal)) {
-		m := loopbackPort.FindStringSubmatch(line)
-		if m == nil {
-			continue
-		}
-		port, err := strconv.ParseUint(m[1], 10, 16)
-		if err == nil && !slices.ContainsFunc(e.Listening, func(l healthcheck.Listener) bool { return uint64(l.Port) == port }) {
-			return uint16(port)
-		}
-	}
-	return 0
+	return ""
 }
 
-// loopbackVariables returns the end of a sentence that names the variables with an address of the loopback, or "".
-// Their values may hold a password.
-func (in Input) loopbackVariables() string {
-	var names []string
-	for _, variable := range in.Service.Spec.Task.GetContainer().Env {
-		if name, value, _ := strings.Cut(variable, "="); loopback.MatchString(value) {
-			names = append(names, name)
-		}
-	}
-	if len(names) == 0 {
+func (in Input) stepForFile(e healthcheck.Evidence) string {
+	if !noSuchFile.MatchString(complaintIn(stderrLast(e.Console))) {
 		return ""
 	}
-	return ", probably in " + strings.Join(names, " or ")
+	return "Its log says that a file is missing. " + in.hiddenByMounts() + "Correct the path or the working directory, or add the file to the image."
 }
 
-// missesServer reports whether a task of the service has looked for a server on its own loopback.
-func (in Input) missesServer() bool {
-	return slices.ContainsFunc(in.Tasks, func(t *api.Task) bool { return refusedAtHome(in.Evidence[t.ID]) != 0 }) ||
-		slices.ContainsFunc(in.Records, func(r Record) bool { return r.Gate != nil && refusedAtHome(*r.Gate) != 0 })
+// hiddenByMounts returns a sentence and a space about the bind mounts that may hide a missing file, or "".
+func (in Input) hiddenByMounts() string {
+	const most = 3
+	var mounts []string
+	for _, m := range in.Service.Spec.Task.GetContainer().Mounts {
+		if m.Type == api.MountTypeBind && len(mounts) < most {
+			mounts = append(mounts, m.Source+" at "+m.Target)
+		}
+	}
+	if len(mounts) == 0 {
+		return ""
+	}
+	return "First check the mount of " + strings.Join(mounts, ", and of ") + ": a mount hides what the image has in that place. "
 }
 
-// addServers finds out on which ports the other services of a stack listen, for each service that misses a server.
-func (x Examiner) addServers(ctx context.Context, inputs []Input) {
-	others, byNode := make(map[*Input][]*api.Task), make(map[string][]string)
-	for i := range inputs {
-		in := &inputs[i]
-		if in.Service.Spec.Annotations.Labels[apps.LabelStack] == "" || !in.missesServer() {
+func (in Input) stepForReadOnly(complaint string) string {
+	c := in.Service.Spec.Task.GetContainer()
+	for _, m := range c.Mounts {
+		if m.ReadOnly && mentions([]string{complaint}, m.Target) {
+			return "It writes to " + m.Target + ", which is mounted read-only. Let it write elsewhere, or make that mount writable."
+		}
+	}
+	if c.ReadOnly {
+		return "Its root file system is read-only. Mount a tmpfs or a volume on each directory that it writes to, such as /tmp."
+	}
+	return ""
+}
+
+// stepForVariable returns the step for a log that asks for a variable which the service does not set, or "".
+func (in Input) stepForVariable(e healthcheck.Evidence) string {
+	env := in.Service.Spec.Task.GetContainer().Env
+	for _, line := range matching(e.Console.Lines, unset) {
+		if minor.MatchString(line) || request.MatchString(line) {
 			continue
 		}
-		x.Cluster.Store().View(func(tx store.ReadTx) { others[in] = in.readStackTasks(tx) })
-		for _, t := range others[in] {
-			if !slices.Contains(byNode[t.NodeID], t.ID) {
-				byNode[t.NodeID] = append(byNode[t.NodeID], t.ID)
+		for _, name := range variableName.FindAllString(line, -1) {
+			name = strings.TrimPrefix(name, "KeyError: '")
+			switch {
+			case slices.Contains(env, name+"="):
+				return "Its log asks for the variable " + name + ", which is empty. Give it a value" + in.words().WhereVariables() + "."
+			case !slices.ContainsFunc(env, func(set string) bool { return strings.HasPrefix(set, name+"=") }):
+				return "Its log asks for a variable that the service does not set. Add it" + in.words().WhereVariables() + "."
 			}
 		}
 	}
-	if len(byNode) == 0 {
-		return
-	}
-	evidence := x.ask(ctx, byNode)
-	for in, tasks := range others {
-		in.servers = make(map[uint16][]string)
-		for _, t := range tasks {
-			labels := t.ServiceAnnotations.Labels
-			name := replica.Task{Stack: labels[apps.LabelStack], Service: t.ServiceAnnotations.Name, Key: labels[replica.LabelKey]}.FileKey()
-			for _, l := range evidence[t.ID].Listening {
-				if !l.Loopback && !slices.Contains(in.servers[l.Port], name) {
-					in.servers[l.Port] = append(in.servers[l.Port], name)
-					slices.Sort(in.servers[l.Port])
-				}
-			}
-		}
-	}
-}
-
-// readStackTasks returns a serving task of each other service of the stack.
-func (in Input) readStackTasks(tx store.ReadTx) (found []*api.Task) {
-	for other := range storepeek.EachService(tx) {
-		if other.ID == in.Service.ID || other.Spec.Annotations.Labels[apps.LabelStack] != in.Service.Spec.Annotations.Labels[apps.LabelStack] {
-			continue
-		}
-		tasks := storepeek.TasksOf(tx, other.ID)
-		if i := slices.IndexFunc(tasks, in.serves); i >= 0 {
-			found = append(found, tasks[i])
-		}
-	}
-	return found
+	return ""
 }

@@ -7,11 +7,51 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/moby/swarmkit/v2/api"
+
 	"satld/api/apps"
 	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
 )
+
+func shop() []server {
+	named := func(key string, s server) server {
+		s.key, s.service = key, &api.Service{Spec: api.ServiceSpec{Annotations: api.Annotations{Name: "shop_" + key}}}
+		return s
+	}
+	db := named("db", server{listening: []healthcheck.Listener{{Port: 5432}}})
+	db.service.Endpoint = &api.Endpoint{Ports: []*api.PortConfig{{PublishedPort: 15432, TargetPort: 5432}}}
+	proxy := named("proxy", server{addresses: []string{"10.0.0.9"}, listening: []healthcheck.Listener{on80, {Port: 9000, Loopback: true}}})
+	return []server{named("cache", server{apart: true}), db, proxy}
+}
+
+// Those who may not read the log see the advice.
+func TestAdviceQuotesNoLog(t *testing.T) {
+	for _, line := range []string{"KeyError: 'HUNTER_2'", "Error: ENOTFOUND HUNTER_2", "Error: no such file: /HUNTER_2", "Error: refused by HUNTER_2:80"} {
+		w := newWorld()
+		w.servers = shop()
+		old, _ := w.failed(crashed, 3)
+		w.Evidence[old.ID] = healthcheck.Evidence{Console: healthcheck.Tail([]string{line})}
+		if got := Of(w.Input).Problem.Advice; strings.Contains(got, "HUNTER") {
+			t.Errorf("%s: %s", line, got)
+		}
+	}
+}
+
+func TestAdviceForAnExitWithoutError(t *testing.T) {
+	for want, args := range map[string][]string{
+		"It runs its image's CMD":                nil,
+		"Its command runs without a shell":       {"migrate", "&&", "serve"},
+		"Keep the application in the foreground": {"sh", "-c", "migrate && serve --daemon"},
+	} {
+		w := newWorld()
+		w.Service.Spec.Task.GetContainer().Args = args
+		if got := w.exits(0, healthcheck.Evidence{}).Advice; !strings.HasPrefix(got, want) {
+			t.Errorf("%q: %s", args, got)
+		}
+	}
+}
 
 func TestAdviceFitsTheLog(t *testing.T) {
 	const byName, rebuild, other = "Use the host name db instead, probably in DB_HOST.", "up --build`", "`satl service logs web` shows the whole log."
@@ -31,12 +71,32 @@ func TestAdviceFitsTheLog(t *testing.T) {
 		`ld-elf.so.1: Shared object "libpq.so.5" not found`:           rebuild,
 		"/run.sh: 3: gunicorn: not found":                             rebuild,
 		"error: user 7: not found":                                    other,
+
+		"dial tcp 127.0.0.1:15432: connect: connection refused":                                 "Use the host name db and port 5432 instead",
+		`Error: connection to server at "db" (10.9.9.9), port 15432 failed: Connection refused`: "Use port 5432 instead.",
+		`[error] connect() failed (111: Connection refused), upstream: "http://10.0.0.9:8080/"`: "port 8080 of proxy, but proxy listens on 80.",
+		"dial tcp proxy:9000: connect: connection refused":                                      "Let proxy listen on all addresses",
+		"dial tcp db:5432: connect: connection refused":                                         other, // it listens by now
+		`Error: could not translate host name "cache" to address`:                               "shares no network with cache",
+		"Error: getaddrinfo ENOTFOUND db":                                                       "Name db in depends_on, and see `satl status shop_db`",
+		`[emerg] host not found in upstream "app" in /etc/proxy/db.conf:1`:                      "have these names: cache, db, proxy.",
+		`FATAL: password authentication failed for user "app"`:                                  "only when it starts with an empty volume",
+		"OSError: [Errno 30] Read-only file system: '/app/db.sqlite'":                           "/app, which is mounted read-only",
+		"FileNotFoundError: No usable temporary directory found in ['/tmp']":                    "Mount a tmpfs",
+		"ImportError: No module named app":                                                      "the mount of /srv/src at /app",
+		"KeyError: 'SECRET'":                                                                    "a variable that the service does not set. Add it under environment",
+		"error: API_KEY is not set":                                                             "API_KEY, which is empty",
+		"error: DB_HOST is missing a port":                                                      other,
+		"[warn] SENTRY_DSN is not set":                                                          other,
+		"KeyError: 'user_id'":                                                                   other,
 	} {
 		for _, status := range []string{crashed, unhealthy} {
 			w := newWorld()
 			w.Service.Spec.Annotations.Labels = map[string]string{apps.LabelStack: "shop"}
-			w.Service.Spec.Task.GetContainer().Env = []string{"DB_HOST=localhost", "MODE=fast"}
-			w.servers = map[uint16][]string{5432: {"db"}, 80: {"proxy"}}
+			c := w.Service.Spec.Task.GetContainer()
+			c.Env, c.ReadOnly = []string{"DB_HOST=localhost", "MODE=fast", "API_KEY="}, true
+			c.Mounts = []api.Mount{{Type: api.MountTypeBind, Source: "/srv/src", Target: "/app", ReadOnly: true}}
+			w.servers = shop()
 			old, _ := w.failed(status, 3)
 			e := failedIn(probe.PhaseStatus, "500")
 			e.Console, e.Listening = healthcheck.Tail([]string{line, "[INFO] Worker exiting"}), []healthcheck.Listener{on80}
@@ -54,5 +114,14 @@ func TestConsoleBeginsAtTheLastFrame(t *testing.T) {
 	log := slices.Concat([]string{"Traceback:"}, slices.Repeat([]string{`  File "<frozen>", line 1`}, 9), want[:2], []string{"    ^^^^~~"}, want[2:])
 	if got := withConsole(&satl.Problem{Kind: satl.Exits}, healthcheck.Evidence{Console: healthcheck.Tail(log)}).Console; !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestAdviceForAnUnknownUser(t *testing.T) {
+	w := newWorld()
+	w.failed("start container: unable to find user app: no matching entries in passwd file", 0)
+	p := Of(w.Input).Problem
+	if !strings.HasPrefix(p.Cause, "cannot be started: unable to find user app") || !strings.HasPrefix(p.Advice, "The image has no such user") {
+		t.Errorf("got %+v", p)
 	}
 }

@@ -21,6 +21,9 @@ func (in Input) adviseOnOverlap(p *satl.Problem) {
 	if in.Service.UpdateStatus == nil || !in.ranBesideOld(p) {
 		return
 	}
+	if notInstalled.MatchString(p.LastWords) || badSyntax.MatchString(p.LastWords) {
+		return // it would fail alone too
+	}
 	d := traits.OfService(&in.Service.Spec)
 	if !d.Single && d.Overlap == traits.Freely {
 		return // its replicas run side by side anyway

@@ -109,6 +109,22 @@ func (s Service) Rebuild() string {
 	return "rebuild that with " + Command("compose", "-p", s.stack, "up", "--build")
 }
 
+// Redeploy returns the end of a sentence that asks to deploy a correction, without a period.
+func (s Service) Redeploy() string {
+	if !projectName.MatchString(s.stack) {
+		return "update the service"
+	}
+	return "deploy again, with --build after a change to the image's files"
+}
+
+// WhereVariables returns the end of a sentence that asks to set a variable, without a period.
+func (s Service) WhereVariables() string {
+	if s.stack == "" {
+		return " with the flag --env-add of " + Command("service", "update")
+	}
+	return " under environment in the Compose file. A variable in .env reaches the task only through ${NAME} there, or through env_file"
+}
+
 // Command returns a command of satl, quoted for a shell and in backticks.
 func Command(args ...string) string { return Shell(append([]string{"satl"}, args...)...) }
 
