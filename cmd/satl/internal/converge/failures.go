@@ -18,6 +18,8 @@ import (
 	"satld/cmd/satl/internal/statuspage"
 	"satld/internal/host/display"
 	"satld/internal/model/progress"
+	"satld/internal/model/rolloutstate"
+	"satld/internal/util/loop"
 )
 
 // patience is how long a command waits before it mentions what is normal during a start: probes that
@@ -62,7 +64,7 @@ func (f *Failures) News(ctx context.Context, status satl.Status) string {
 		}
 		key := cause{d.ID, p.Cause}
 		earlier := f.printed[key]
-		if earlier == "" && !f.concerns(ctx, d.ID, p, began) {
+		if earlier == "" && !f.concerns(ctx, d, p, began) {
 			continue
 		}
 		f.Problems[d.ID] = p
@@ -134,19 +136,24 @@ func currentProblem(d satl.Diagnosis, began time.Time) (p *satl.Problem, verb st
 	}
 }
 
-// concerns reports whether a problem belongs to what the command has deployed, and not to the spec that
-// it replaces. After a rollback its tasks are no longer up to date, but they are younger than the command.
-func (f *Failures) concerns(ctx context.Context, serviceID string, p *satl.Problem, began time.Time) bool {
+// concerns reports whether a problem belongs to what the command has deployed, and not to the spec that it replaces,
+// whose tasks may fail and restart until the rollout reaches them. After a rollback the deployed tasks are no longer up
+// to date, but they are younger than the command.
+func (f *Failures) concerns(ctx context.Context, d satl.Diagnosis, p *satl.Problem, began time.Time) bool {
 	if p.TaskID == "" {
 		return true
+	}
+	forward := !d.Job && d.Rollout != nil && !rolloutstate.Parse(string(d.Rollout.State), d.Rollout.Message).IsRollback()
+	if forward {
+		began = loop.Later(began, d.Rollout.Started)
 	}
 	task, _, err := f.docker.Client().TaskInspectWithRaw(ctx, p.TaskID)
 	if errdefs.IsNotFound(err) || err == nil && task.CreatedAt.IsZero() { // it is deleted
 		return p.At.After(began)
 	}
-	if err == nil && task.CreatedAt.After(began) {
+	if err == nil && task.CreatedAt.After(began) && !forward {
 		return true
 	}
-	current, err := tasksOf(ctx, f.docker.Client(), serviceID, true)
+	current, err := tasksOf(ctx, f.docker.Client(), d.ID, true)
 	return err == nil && slices.ContainsFunc(current, func(t swarm.Task) bool { return t.ID == p.TaskID })
 }

@@ -23,23 +23,27 @@ func TestFailuresOfThisCommand(t *testing.T) {
 	problem := func(kind satl.ProblemKind, task string, at time.Time) *satl.Problem {
 		return &satl.Problem{Kind: kind, Cause: "the cause", Advice: "the advice", TaskID: task, At: at}
 	}
+	updated, undone := &satl.Rollout{State: swarm.UpdateStateCompleted, Started: since}, &satl.Rollout{State: swarm.UpdateStateRollbackCompleted}
 	for name, tc := range map[string]struct {
 		d      satl.Diagnosis
 		waited time.Duration
 		want   string
 	}{
-		"new task":                 {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Exits, "new", since)}, 0, "is down"},
-		"replaced spec":            {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Exits, "outdated", since)}, 0, ""},
-		"unchanged spec":           {satl.Diagnosis{State: satl.Degraded, Problem: problem(satl.Constraint, "current", before)}, 0, "is degraded"},
-		"no task":                  {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Constraint, "", before)}, 0, "is down"},
-		"deleted task":             {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Exits, "gone", since)}, 0, "is down"},
-		"task deleted long ago":    {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Exits, "gone", before)}, 0, ""},
-		"rolled back":              {satl.Diagnosis{State: satl.Healthy, LastFailure: problem(satl.Exits, "new", since)}, 0, "had a failure"},
-		"earlier failure":          {satl.Diagnosis{State: satl.Healthy, LastFailure: problem(satl.Exits, "current", before)}, 0, ""},
-		"excused failure":          {satl.Diagnosis{State: satl.Updating, LastFailure: &satl.Problem{TaskID: "new", At: since, Tentative: true}}, patience, ""},
-		"start":                    {satl.Diagnosis{State: satl.Updating, Problem: problem(satl.ProbeFails, "new", since)}, 0, ""},
-		"slow start":               {satl.Diagnosis{State: satl.Updating, Problem: problem(satl.ProbeFails, "new", since)}, patience, stillStarts},
-		"wait for another service": {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Waiting, "new", since)}, 0, ""},
+		"new task":                   {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Exits, "new", since)}, 0, "is down"},
+		"replaced spec":              {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Exits, "outdated", since)}, 0, ""},
+		"unchanged spec":             {satl.Diagnosis{State: satl.Degraded, Problem: problem(satl.Constraint, "current", before)}, 0, "is degraded"},
+		"no task":                    {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Constraint, "", before)}, 0, "is down"},
+		"deleted task":               {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Exits, "gone", since)}, 0, "is down"},
+		"task deleted long ago":      {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Exits, "gone", before)}, 0, ""},
+		"rolled back":                {satl.Diagnosis{State: satl.Healthy, Rollout: undone, LastFailure: problem(satl.Exits, "new", since)}, 0, "had a failure"},
+		"restart of replaced spec":   {satl.Diagnosis{State: satl.Healthy, Rollout: updated, LastFailure: problem(satl.Exits, "new", since)}, 0, ""},
+		"deleted before the rollout": {satl.Diagnosis{State: satl.Healthy, Rollout: updated, LastFailure: problem(satl.Exits, "gone", since)}, 0, ""},
+		"updated spec":               {satl.Diagnosis{State: satl.Down, Rollout: updated, Problem: problem(satl.Exits, "current", since)}, 0, "is down"},
+		"earlier failure":            {satl.Diagnosis{State: satl.Healthy, LastFailure: problem(satl.Exits, "current", before)}, 0, ""},
+		"excused failure":            {satl.Diagnosis{State: satl.Updating, LastFailure: &satl.Problem{TaskID: "new", At: since, Tentative: true}}, patience, ""},
+		"start":                      {satl.Diagnosis{State: satl.Updating, Problem: problem(satl.ProbeFails, "new", since)}, 0, ""},
+		"slow start":                 {satl.Diagnosis{State: satl.Updating, Problem: problem(satl.ProbeFails, "new", since)}, patience, stillStarts},
+		"wait for another service":   {satl.Diagnosis{State: satl.Down, Problem: problem(satl.Waiting, "new", since)}, 0, ""},
 	} {
 		tc.d.ID, tc.d.Name = "s1", "web"
 		old := swarm.Task{Meta: swarm.Meta{CreatedAt: before}}
