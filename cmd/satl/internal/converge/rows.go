@@ -103,14 +103,10 @@ func stepText(step *satl.Step, d *satl.Diagnosis) string {
 
 // detailsOf returns the cause of a problem, with the line of the log that explains it, and the advice.
 func detailsOf(p *satl.Problem) []display.Detail {
-	if p.Tentative {
-		seen := []display.Detail{{Label: "seen", Text: p.Cause}}
-		if p.Kind == satl.ProbePort || len(p.OtherPorts) > 0 { // it listens elsewhere, which a longer wait seldom mends
-			seen = append(seen, display.Detail{Label: "try", Text: p.Advice, Advice: true})
-		}
-		return seen
-	}
 	details := []display.Detail{{Label: "cause", Text: p.Cause}}
+	if p.Tentative {
+		details[0].Label = "seen"
+	}
 	if p.LastWords != "" {
 		details = append(details, display.Detail{Label: "log", Text: p.LastWords})
 	}
