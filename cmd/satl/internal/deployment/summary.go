@@ -50,9 +50,7 @@ func (w *deployWatch) summarize(ctx context.Context) error {
 			for _, e := range p.Evidence {
 				summary.Add("  seen: ", e)
 			}
-			for _, line := range p.Console {
-				summary.Add("  log:  ", line)
-			}
+			summary.AddLog("  log:  ", p.Console)
 			if p.Advice != "" {
 				summary.AddAdvice("  try:  ", p.Advice)
 			}

@@ -6,6 +6,7 @@ package statuspage
 import (
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"time"
 
@@ -52,6 +53,30 @@ func (p *Page) Add(label, text string) { p.AddAtMost(0, label, text) }
 // AddAtMost is like Add, but cuts the text after n lines, unless n is 0.
 func (p *Page) AddAtMost(n int, label, text string) {
 	p.Lines = append(p.Lines, display.Wrap(label, text, p.Width, n)...)
+}
+
+var digits = regexp.MustCompile(`\d+`)
+
+// AddLog adds the lines of a log. On a terminal it leaves out blank ones, and shows only the last of a run of lines that
+// differ in nothing but numbers, as those do that each probe causes.
+func (p *Page) AddLog(label string, lines []string) {
+	alike := func(a, b string) bool { return digits.ReplaceAllString(a, "0") == digits.ReplaceAllString(b, "0") }
+	run := 0
+	for i, line := range lines {
+		run++
+		switch {
+		case p.Width == 0:
+			p.Add(label, line)
+		case i+1 < len(lines) && alike(line, lines[i+1]):
+			continue
+		case strings.TrimSpace(line) == "":
+		case run > 1:
+			p.Add(label, fmt.Sprintf("%s (the last of %d such lines)", line, run))
+		default:
+			p.Add(label, line)
+		}
+		run = 0
+	}
 }
 
 // AddAdvice is like Add for advice, whose YAML gets a line for each key.

@@ -275,9 +275,7 @@ func (p *Page) AddProblem(problem *satl.Problem) {
 	for _, e := range problem.Evidence {
 		p.Add("  seen:  ", e)
 	}
-	for _, line := range problem.Console {
-		p.Add("  log:   ", line)
-	}
+	p.AddLog("  log:   ", problem.Console)
 	if problem.Advice != "" {
 		p.AddAdvice("  try:   ", problem.Advice)
 	}

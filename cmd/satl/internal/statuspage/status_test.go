@@ -99,3 +99,16 @@ func TestOverlapIsOneReplica(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestLogIsShortOnATerminal(t *testing.T) {
+	log := []string{"starting", "", "10:09 refused *9", "10:10 refused *11", "10:11 refused *13", "stopping"}
+	terminal, pipe := Page{Screen: Screen{Width: 79}}, Page{}
+	terminal.AddLog("log: ", log)
+	pipe.AddLog("log: ", log)
+	if got, want := terminal.String(), "log: starting\nlog: 10:11 refused *13 (the last of 3 such lines)\nlog: stopping\n"; got != want {
+		t.Errorf("on a terminal:\n%s", got)
+	}
+	if len(pipe.Lines) != len(log) {
+		t.Errorf("in a pipe:\n%s", pipe)
+	}
+}
