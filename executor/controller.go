@@ -47,6 +47,7 @@ type controller struct {
 	closed     atomic.Bool // the agent is done with the task
 	progressed loop.Signal // the task has got its container, or waiting or closed is set
 	waiting    atomic.Pointer[wait]
+	failedPull atomic.Pointer[failedPull]
 
 	mu       sync.Mutex
 	transfer *transfer // of the image; nil before Prepare
@@ -168,20 +169,33 @@ func (c *controller) prepare(ctx context.Context) error {
 	return nil
 }
 
-// awaitImage waits for the task's image. The transfer continues between calls.
+// awaitImage waits for the task's image. The transfer continues between calls. After a temporary error the agent calls
+// again, which begins a new one.
 func (c *controller) awaitImage(ctx context.Context) (image.Image, error) {
+	failed := c.failedPull.Load()
+	if failed != nil && !loop.Sleep(ctx, time.Until(failed.transfer.ended.Add(pullRetry))) {
+		return image.Image{}, ctx.Err()
+	}
 	c.mu.Lock()
-	if c.transfer == nil {
+	if c.transfer == nil || failed != nil && c.transfer == failed.transfer {
 		c.transfer, c.leave = c.executor.source.join(imageOfTask(c.task()))
 	}
 	t := c.transfer
 	c.mu.Unlock()
 	defer c.waitFor(nil)
-	for !loop.Wait(ctx, t.done, transferReport) && ctx.Err() == nil { // each report makes the leader wait longer
-		lasted := time.Since(t.begun).Round(time.Second)
-		c.waitFor(&wait{condition.GettingImage, condition.TextGettingImage + lasted.String(), lasted})
+	for !loop.Wait(ctx, t.done, transferReport) && ctx.Err() == nil {
+		if failed == nil { // each report makes the leader wait longer, which attempts that fail slowly would do for ever
+			lasted := time.Since(t.begun).Round(time.Second)
+			c.waitFor(&wait{condition.GettingImage, condition.TextGettingImage + lasted.String(), lasted})
+		}
 	}
-	return t.wait(ctx)
+	img, err := t.wait(ctx)
+	if ctx.Err() != nil {
+		return img, err
+	}
+	c.failedPull.Store(failureOf(t, failed))
+	c.progressed.Notify()
+	return img, err
 }
 
 func imageOfTask(t *api.Task) imageRequest {
@@ -392,6 +406,9 @@ func (c *controller) Condition(state api.TaskState) (cond condition.Condition, t
 				ctr.mu.Unlock()
 			}
 		}
+	}
+	if f := c.failedPull.Load(); f != nil && state == api.TaskStatePreparing {
+		cond.PullError = f.text
 	}
 	if w := c.waiting.Load(); w != nil {
 		cond.Cause, cond.Waited, text = w.cause, w.lasted, w.text

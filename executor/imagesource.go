@@ -12,6 +12,7 @@ import (
 
 	cerrdefs "github.com/containerd/errdefs"
 	registrytypes "github.com/docker/docker/api/types/registry"
+	"github.com/moby/swarmkit/v2/agent/exec"
 
 	"satld/image"
 	"satld/internal/model/credentials"
@@ -23,6 +24,10 @@ import (
 const (
 	// transferReport is the time between a task's reports that its image is still on its way.
 	transferReport = time.Minute
+	// pullRetry is the time between a temporary failure of a task's transfer and its next one.
+	pullRetry = 10 * time.Second
+	// maxPullError bounds the characters of an error in a task's condition, because registries write parts of it.
+	maxPullError = 500
 	// maxCheckedTags bounds the memory for checks of tags. Forgetting one only repeats it.
 	maxCheckedTags = 4096
 )
@@ -71,6 +76,7 @@ type transfer struct {
 	cancel context.CancelFunc
 	users  int // guarded by imageSource.mu
 	done   chan struct{}
+	ended  time.Time
 	img    image.Image
 	err    error
 }
@@ -95,6 +101,7 @@ func (s *imageSource) join(r imageRequest) (t *transfer, leave func()) {
 		ask := r.version != "" && !s.checked[r]
 		s.bg.Go(func() {
 			t.img, t.err = s.obtain(ctx, r, ask)
+			t.ended = time.Now()
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if ask && t.err == nil {
@@ -125,6 +132,28 @@ func (t *transfer) wait(ctx context.Context) (image.Image, error) {
 	case <-ctx.Done():
 		return image.Image{}, ctx.Err()
 	}
+}
+
+// failedPull is a transfer that has ended with a temporary error.
+type failedPull struct {
+	transfer *transfer
+	text     string
+}
+
+// failureOf returns nil unless a transfer that has ended is worth another attempt. While attempts fail in the same way,
+// the text stays: it may have a random port, and each change is a write to the store.
+func failureOf(t *transfer, before *failedPull) *failedPull {
+	if !exec.IsTemporary(t.err) {
+		return nil
+	}
+	f := &failedPull{t, fmt.Sprintf("%.*s", maxPullError, t.err)}
+	if before != nil {
+		_, was := reason.OfLookup(before.text)
+		if _, is := reason.OfLookup(f.text); is == was {
+			f.text = before.text
+		}
+	}
+	return f
 }
 
 // obtain returns an image. With ask, a tag that this node has from a registry is pulled again.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,12 +18,14 @@ import (
 
 	cerrdefs "github.com/containerd/errdefs"
 	registrytypes "github.com/docker/docker/api/types/registry"
+	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/opencontainers/go-digest"
 
 	"satld/image"
 	"satld/internal/model/condition"
 	"satld/internal/model/reason"
+	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
@@ -256,6 +259,45 @@ func TestLongPull(t *testing.T) {
 		}
 		if _, err := c.transfer.wait(t.Context()); !errors.Is(err, context.Canceled) {
 			t.Errorf("the pull of a closed task ended with %v", err)
+		}
+	})
+}
+
+// outage is a registry whose name does not resolve for some pulls.
+type outage struct {
+	Images
+	failures atomic.Int32
+}
+
+func (*outage) Get(ref string) (image.Image, error) {
+	return image.Image{}, fault.NotFound("no %s", ref)
+}
+
+func (o *outage) Pull(context.Context, string, string, image.Auth, image.Progress) (image.Image, error) {
+	if left := o.failures.Add(-1); left >= 0 {
+		return image.Image{}, &net.OpError{Op: "dial", Net: "tcp", Err: &net.DNSError{Name: "hub", Server: fmt.Sprint(left), Err: "server misbehaving", IsTemporary: true}}
+	}
+	return pulled, nil
+}
+
+// After a temporary error a task pulls again, and meanwhile its condition has the error.
+func TestPullIsRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		images := &outage{}
+		images.failures.Store(3)
+		c := &controller{executor: &taskExecutor{source: testSource(images, nil), supervisor: &supervisor{registry: newRegistry()}}}
+		c.latest.Store(&api.Task{Spec: api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: "shop:1"}}}})
+		begun := time.Now()
+		for range 3 {
+			_, err := c.awaitImage(t.Context())
+			got, text, _ := c.Condition(api.TaskStatePreparing)
+			if !exec.IsTemporary(err) || text != "" || got.PullError != "pull image shop:1: dial tcp: lookup hub on 2: server misbehaving" {
+				t.Fatalf("after %v: %+v, %q", err, got, text)
+			}
+		}
+		_, err := c.awaitImage(t.Context())
+		if got, _, _ := c.Condition(api.TaskStatePreparing); err != nil || got.PullError != "" || time.Since(begun) != 3*pullRetry {
+			t.Errorf("after %v: %v, %+v", time.Since(begun), err, got)
 		}
 	})
 }

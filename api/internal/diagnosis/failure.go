@@ -180,7 +180,7 @@ func (in Input) failure(t *api.Task) *satl.Problem {
 	case t.Status.State == api.TaskStateCompleted, c.Cause == condition.Exited, c.Cause == condition.OutOfMemory:
 		return in.about(t, excuse(c, in.exits(code, e)))
 	case rejected(t) && record != nil && record.Step == executor.StepImage:
-		p := imageMissing(objects.ImageOf(t.Spec), status)
+		p := failedPull(&t.Spec, status)
 		p.Evidence = []string{status}
 		return in.about(t, p)
 	}
@@ -189,6 +189,7 @@ func (in Input) failure(t *api.Task) *satl.Problem {
 		Advice: fmt.Sprintf("Check its command, user, mounts and devices with %s, and that node %s has them.",
 			command("service", "inspect", "--pretty", in.name()), in.Host(t.NodeID)),
 	}
+	in.blameImage(p, status)
 	if m, found := in.createdSource(matching([]string{status}, notAFile)); found {
 		p.Advice = checkSource(m)
 	} else if unknownUser.MatchString(status) {
@@ -298,6 +299,9 @@ func (in Input) exits(code int, e healthcheck.Evidence) *satl.Problem {
 		if code > 0 && code != 126 && code != 127 {
 			p.Advice = fmt.Sprintf("It may log to a file instead. Check its command and settings with `satl service inspect --pretty %s`.", in.name())
 		}
+	}
+	if code == 127 && e.Console != nil && in.blameImage(p, complaintIn(stderrLast(e.Console))) {
+		return p
 	}
 	if code > 0 {
 		in.withLog(p, e)

@@ -17,6 +17,7 @@ import (
 	"satld/internal/model/reason"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
+	"satld/swarmspec"
 )
 
 // pullFailures explains each result of reason.OfPull.
@@ -53,8 +54,61 @@ func imageMissing(image, message string) *satl.Problem {
 	if why, known := reason.OfPull(message); known {
 		p.Cause += ": " + pullFailures[why].cause
 		p.Advice = pullFailures[why].advice
+	} else if why, _ := reason.OfLookup(message); why != reason.OtherLookup {
+		p.Advice = lookupAdvice[why]
 	}
 	return p
+}
+
+// lookupAdvice leaves the cause as it is, because the record of a failure lacks the registry's words.
+var lookupAdvice = map[reason.Lookup]string{
+	reason.Unreachable: "Check its name and tag: `satl images` lists those that need no registry. If they are right, check the node's network, DNS and proxy, " +
+		"or bring the image with `satl load` and deploy again.",
+	reason.NoSuchImage: "Check its name and tag, because its registry does not have it. If it is an image of your own, build or push it, and deploy again.",
+	reason.Denied:      "Check its name and tag, because registries also refuse images that do not exist. For a private image, run `satl login` for its registry, and deploy again with --with-registry-auth.",
+}
+
+// failedPull is imageMissing for a task whose spec is known.
+func failedPull(spec *api.TaskSpec, message string) *satl.Problem {
+	p := imageMissing(objects.ImageOf(*spec), message)
+	if _, known := reason.OfPull(message); !known && fromCluster(spec) {
+		p.Advice = "Check that the node which has built or loaded it is up and still has it, and that the nodes reach each other."
+	}
+	return p
+}
+
+// retriedPull returns the problem of a task whose node has failed to get its image with this message, and tries again.
+func retriedPull(spec *api.TaskSpec, message string) *satl.Problem {
+	p := failedPull(spec, message)
+	p.Kind, p.Evidence = satl.Pulling, []string{"the last attempt: " + fault.Line(message), "the node keeps trying"}
+	if why, detail := reason.OfLookup(message); why == reason.Unreachable && !fromCluster(spec) {
+		p.Cause += ": the node cannot reach its registry (" + detail + ")"
+	}
+	return p
+}
+
+// fromCluster reports whether nodes copy the image of a spec from each other, without asking a registry.
+func fromCluster(spec *api.TaskSpec) bool {
+	c := spec.GetContainer()
+	return c != nil && c.PullOptions != nil && c.PullOptions.RegistryAuth == swarmspec.FromCluster
+}
+
+// blameImage rewrites a problem if the error or the log of its task shows a mistake of the Dockerfile, and reports whether it does.
+func (in Input) blameImage(p *satl.Problem, message string) bool {
+	rebuild := " in the Dockerfile of the image, and " + in.words().Rebuild() + "."
+	switch kind, name := reason.FaultOf(message); kind {
+	case reason.NoCommand:
+		p.Cause = "cannot be started: neither the service nor its image has a command"
+		p.Advice = "Give the service a command. Or add a line CMD" + rebuild
+	case reason.NoUser:
+		p.Advice = "Its image has no user " + name + ". Correct the name, or use a number such as 1000. Or create the user with RUN, before any line USER," + rebuild
+	case reason.NoJSONList:
+		p.Cause += ": its command is a list that is not valid JSON, so a shell has taken it for the name of a program"
+		p.Advice = `Write CMD and ENTRYPOINT with double quotes and commas, like ["program", "argument"],` + rebuild
+	default:
+		return false
+	}
+	return true
 }
 
 // unmetPlatform returns the problem of a spec whose image runs on none of the available nodes that meet its constraints, or nil.

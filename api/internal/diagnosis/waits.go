@@ -31,6 +31,8 @@ const (
 	stepLimit = orchestrator.PendingLimit
 	// pullNotice is how long a task is prepared before that is worth a mention.
 	pullNotice = 5 * time.Second
+	// pullPatience is how long attempts to pull may fail before that is no passing trouble.
+	pullPatience = 30 * time.Second
 
 	askTheLog = "This step normally takes a moment. See the log of satld on "
 )
@@ -65,6 +67,11 @@ func (in Input) waitOf(s slot) trouble {
 // preparing returns the trouble of a task that gets its image, networks and volumes.
 func (in Input) preparing(t *api.Task) trouble {
 	c, begun := condition.Of(t), entered(t)
+	if c.PullError != "" {
+		return trouble{since: created(t), tentative: in.Now.Sub(created(t)) < pullPatience, explain: func() *satl.Problem {
+			return in.about(t, retriedPull(&t.Spec, c.PullError))
+		}}
+	}
 	if c.Cause == condition.GettingImage { // its node renews the status
 		if begun = begun.Add(-c.Waited); c.Waited == 0 || begun.Before(created(t)) {
 			begun = created(t)
@@ -80,6 +87,9 @@ func (in Input) preparing(t *api.Task) trouble {
 			Kind: satl.Pulling, Cause: "still being prepared, which includes getting image " + image,
 			Evidence: []string{fmt.Sprintf("it has waited for %v", waited.Round(time.Second))},
 			Advice:   fmt.Sprintf("If the image is large, wait. Otherwise check the way from node %s to its registry.", in.Host(t.NodeID)),
+		}
+		if fromCluster(&t.Spec) {
+			p.Advice = fmt.Sprintf("The image is copied from the node that has it. If it is large, wait. Otherwise check the way from node %s to the other nodes.", in.Host(t.NodeID))
 		}
 		if c.Cause == condition.GettingImage {
 			p.Cause = "still getting image " + image

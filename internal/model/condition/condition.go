@@ -40,6 +40,9 @@ type Condition struct {
 	Starved    bool          `json:",omitzero"` // its probes are slow, and other work on its node keeps it or satld from the CPUs
 	Waived     bool          `json:",omitzero"` // it runs without the HEALTHCHECK of its image, which has never passed in its service
 
+	// PullError is why the last attempt to get its image has failed, while it is PREPARING and its node tries again.
+	PullError string `json:",omitempty"`
+
 	// Advisory is what the health label of its image says. It has no effect on its traffic. An ended task keeps it.
 	Advisory advisory.State `json:",omitzero"`
 
