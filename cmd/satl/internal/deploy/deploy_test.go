@@ -189,6 +189,10 @@ func (*cluster) ImageInspect(context.Context, string, ...client.ImageInspectOpti
 	return image.InspectResponse{}, errdefs.ErrNotFound
 }
 
+func (*cluster) ImageList(context.Context, image.ListOptions) ([]image.Summary, error) {
+	return []image.Summary{{RepoTags: []string{"shop:1"}}}, nil
+}
+
 func (c *cluster) call(_ context.Context, _, path string, in, out any) error {
 	if c.old && path != "/stacks/check" {
 		return errdefs.ErrNotImplemented

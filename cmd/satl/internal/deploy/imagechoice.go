@@ -62,7 +62,26 @@ func (c candidates) choose() (_ pin, warning string, _ error) {
 	case c.deployed != nil:
 		return c.keep()
 	}
-	return pin{ref: c.name}, c.unresolved("each node resolves it by itself"), nil
+	return pin{ref: c.name}, c.unknown(), nil
+}
+
+// unknown returns the warning about an image of which neither the node nor the registry knows, or "".
+func (c candidates) unknown() string {
+	if c.failure == nil {
+		return ""
+	}
+	var why string
+	switch kind, detail := reason.OfLookup(c.failure.Error()); kind {
+	case reason.Unreachable:
+		why = "cannot be reached (" + detail + ")"
+	case reason.NoSuchImage:
+		why = "does not have it"
+	case reason.Denied:
+		why = "does not have it, or wants a login"
+	default:
+		return c.unresolved("each node resolves it by itself")
+	}
+	return fmt.Sprintf("cannot look up image %s: its registry %s. Each node tries to get it by itself.", c.name, why)
 }
 
 func (c candidates) fromRegistry() (pin, string, error) {

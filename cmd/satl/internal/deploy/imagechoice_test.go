@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/containerd/errdefs"
+	"github.com/docker/docker/api/types/swarm"
 
 	"satld/internal/model/reason"
 )
@@ -47,6 +48,9 @@ func TestChooseImage(t *testing.T) {
 		"pulled by its task":        {candidates{node: pulled("b", after), deployed: unpinned}, "app:1", ""},
 		"pulled again":              {candidates{node: pulled("c", after), deployed: unpinned}, "app:1@c", ""},
 		"new, and no digest wanted": {candidates{node: pulled("a", before)}, "app:1", ""},
+		"unknown to the registry":   {candidates{failure: errors.New("manifest for app:1 not found: manifest unknown")}, "app:1", "its registry does not have it."},
+		"unknown, and no network":   {candidates{failure: errors.New("dial tcp: lookup hub: no such host")}, "app:1", "cannot be reached (no such host)."},
+		"unknown, and down":         {candidates{failure: down}, "app:1", "by itself: down"},
 		"new, without the registry": {candidates{failure: down, node: pulled("a", before)}, "app:1@a", "has pulled"},
 	} {
 		c.name = "app:1"
@@ -56,6 +60,17 @@ func TestChooseImage(t *testing.T) {
 		}
 		if got.ref != c.want || !strings.Contains(said, c.says) || (said == "") != (c.says == "") {
 			t.Errorf("%s: got %q and %q, want %q and %q", name, got.ref, said, c.want, c.says)
+		}
+	}
+}
+
+func TestUnknownImageNamesThoseOfTheNode(t *testing.T) {
+	for name, near := range map[string]bool{"shop": true, "shpo:1": true, "redis": false} {
+		var warnings strings.Builder
+		change := ImageChange{Task: &swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: name}}, Resolve: ResolveAlways}
+		err := Daemon{APIClient: &cluster{}, Err: &warnings}.PinImage(t.Context(), change)
+		if err != nil || strings.Contains(warnings.String(), "Did you mean shop:1") != near {
+			t.Errorf("%s: %v, %q", name, err, warnings.String())
 		}
 	}
 }

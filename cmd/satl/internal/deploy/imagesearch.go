@@ -19,6 +19,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/pkg/jsonmessage"
 
+	"satld/cmd/satl/internal/typo"
 	"satld/internal/host/platform"
 	"satld/internal/model/credentials"
 )
@@ -37,6 +38,7 @@ type search struct {
 	registry *pin
 	failure  error
 	warning  string
+	meant    string // asks whether a name that was not found means one of the node's images
 	pullAuth string // the user's login, if the registry needs it and the nodes do not get it
 }
 
@@ -72,6 +74,9 @@ func (q *search) gather(ctx context.Context) (err error) {
 	}
 	if slices.ContainsFunc(q.uses, func(u *use) bool { return u.asks }) {
 		q.askRegistry(ctx)
+	}
+	if q.failure != nil && q.node == nil && shared == nil && digestOf(q.name) == "" {
+		q.meant = typo.OfImage(ctx, q.daemon, q.name)
 	}
 	return nil
 }
@@ -250,6 +255,9 @@ func (q *search) apply() error {
 		}
 		if warning != "" && !warned[warning] {
 			warned[warning] = true
+			if q.meant != "" {
+				warning = strings.TrimSuffix(warning, ".") + ". " + q.meant
+			}
 			q.daemon.warn("%s", warning)
 		}
 		u.task.ContainerSpec.Image = chosen.ref
