@@ -5,6 +5,7 @@ package deployment
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/docker/docker/api/types/swarm"
 
@@ -15,6 +16,7 @@ import (
 	"satld/cmd/satl/internal/imagebuild"
 	"satld/cmd/satl/internal/output"
 	"satld/cmd/satl/internal/projectimage"
+	"satld/internal/host/display"
 )
 
 // provideImages builds what a deploy needs, and returns the pull policies of its services.
@@ -58,12 +60,32 @@ func (d Deployment) provideImages(ctx context.Context, p *compose.Project, deplo
 		return nil, err
 	}
 	if !d.Flags.DryRun {
-		return policies, imagebuild.ProjectBuilder{Docker: d.Docker, Quiet: d.Quiet}.BuildAll(ctx, recipes)
+		if err := (imagebuild.ProjectBuilder{Docker: d.Docker, Quiet: d.Quiet}).BuildAll(ctx, recipes); err != nil {
+			return nil, err
+		}
+		return policies, d.warnOfCommands(ctx, toBuild)
 	}
 	for _, r := range recipes {
 		output.PrintLine(d.Docker.Out(), "Would build image %s, and restart its tasks if it has changed", r.Tags[0])
 	}
 	return policies, nil
+}
+
+// warnOfCommands names the images that were built without a command that could serve.
+func (d Deployment) warnOfCommands(ctx context.Context, built []projectimage.Image) error {
+	for _, image := range built {
+		found, err := d.Docker.Client().ImageInspect(ctx, image.Name)
+		if err != nil {
+			return fmt.Errorf("inspect image %s: %w", image.Name, err)
+		}
+		if found.Config == nil {
+			continue
+		}
+		if warning := image.CommandWarning(slices.Concat(found.Config.Entrypoint, found.Config.Cmd)); warning != "" {
+			display.Of(d.Docker.Err()).Warn(display.WarningLabel + warning)
+		}
+	}
+	return nil
 }
 
 // imageAction returns any action but PullOrBuild.

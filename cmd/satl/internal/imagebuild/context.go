@@ -14,6 +14,8 @@ import (
 	"github.com/moby/buildkit/session/upload/uploadprovider"
 	"github.com/opencontainers/go-digest"
 	"github.com/tonistiigi/fsutil"
+
+	"satld/cmd/satl/internal/buildhelp"
 )
 
 // Context has the files of a build.
@@ -24,6 +26,7 @@ type Context struct {
 	upload []session.Attachable
 	file   string // the build file
 	Close  func()
+	help   buildhelp.Build
 }
 
 // FindContext returns the context that the arguments of `satl build` name. Without a path it is the directory of
@@ -89,6 +92,10 @@ func (c *Context) useDir(path string, stdin io.Reader) error {
 	}
 	place, err := filepath.Abs(path)
 	if err != nil {
+		return err
+	}
+	c.help.Context = place
+	if c.help.File, err = filepath.Abs(c.file); err != nil {
 		return err
 	}
 	c.key = digest.FromString(place).Encoded()

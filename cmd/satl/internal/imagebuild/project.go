@@ -92,6 +92,7 @@ func (b ProjectBuilder) build(ctx context.Context, r projectimage.Recipe) error 
 		return err
 	}
 	defer from.Close()
+	from.help.Project = r.Project
 	maps.Copy(r.Args, opts.ConvertKVStringsToMapWithNil(b.Args))
 	r.NoCache, r.Pull = r.NoCache || b.NoCache, r.Pull || b.Pull
 	session := Session{Secrets: secretsprovider.FromMap(r.Secrets), SSH: r.SSH, Progress: "auto", Quiet: b.Quiet}

@@ -65,7 +65,9 @@ func (b Session) Build(ctx context.Context, docker command.Cli, o buildrequest.O
 	if !docker.Err().IsTerminal() {
 		out = docker.Err()
 	}
-	return buildrequest.Solve(ctx, c, solve, out, mode)
+	id, err = buildrequest.Solve(ctx, c, solve, out, mode)
+	from.help.Images = docker.Client()
+	return id, from.help.Explain(ctx, err)
 }
 
 // attachments returns the secrets and SSH keys that steps may use.

@@ -81,3 +81,28 @@ func TestRecipe(t *testing.T) {
 		}
 	}
 }
+
+func TestCommandWarning(t *testing.T) {
+	shell := func(text string) []string { return []string{"/bin/sh", "-c", text} }
+	for _, c := range []struct {
+		keys string
+		argv []string
+		want string
+	}{
+		{"", []string{"python3"}, "only python3"},
+		{"", []string{"docker-entrypoint.sh", "node"}, "only node"},
+		{"", shell("['a', 'b']"), "not valid JSON"},
+		{"", shell("[ 'a', 'b' ]"), "not valid JSON"},
+		{"", shell(`["a" "b"]`), "not valid JSON"},
+		{"", shell("[ -f a ] && [ -f b ]"), ""},
+		{"", shell("[[ -f a ]]"), ""},
+		{"", []string{"python3", "app.py"}, ""},
+		{"", []string{"nginx"}, ""},
+		{", command: app", []string{"python3"}, ""},
+		{", tty: true", []string{"bash"}, ""},
+	} {
+		if got := imageWith(t, "build: ."+c.keys).CommandWarning(c.argv); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%q%s: got %q, want %q", c.argv, c.keys, got, c.want)
+		}
+	}
+}

@@ -21,6 +21,7 @@ import (
 // Recipe is the key build in the terms of `satl build`.
 type Recipe struct {
 	request.Options
+	Project string // its directory
 	Context string
 	File    string // "" for the default, and "-" for Inline
 	Inline  string
@@ -37,7 +38,7 @@ func (i Image) Recipe() (Recipe, error) {
 	if len(b.Platforms) > 1 && i.Platform == "" {
 		return Recipe{}, fmt.Errorf("services.%s.build.platforms: satl builds for one platform: choose it with the key platform", i.Service)
 	}
-	r := Recipe{Context: b.Context, File: b.Dockerfile, Inline: b.DockerfileInline, Options: request.Options{
+	r := Recipe{Project: i.project.WorkingDir, Context: b.Context, File: b.Dockerfile, Inline: b.DockerfileInline, Options: request.Options{
 		Tags: append([]string{i.Name}, b.Tags...), Target: b.Target, Platform: cmp.Or(i.Platform, cmp.Or(b.Platforms...)),
 		Args: map[string]*string{}, Labels: b.Labels, CacheFrom: b.CacheFrom, NoCache: b.NoCache, Pull: b.Pull,
 		Network: b.Network, ShmSize: int64(b.ShmSize), ExtraHosts: slices.Sorted(slices.Values(b.ExtraHosts.AsList(":"))),
