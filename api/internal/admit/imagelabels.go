@@ -11,6 +11,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"satld/healthcheck"
 	"satld/internal/host/platform"
 	"satld/internal/model/advisory"
 	"satld/internal/model/preset"
@@ -21,19 +22,35 @@ import (
 // jailAnnotation is the prefix of the labels in which the images of daemonless name their needs, as "required" or "true".
 const jailAnnotation = "org.freebsd.jail."
 
-// probeHint returns what the warning about a missing probe continues with if the image names one, else "".
+// probeHint returns what the warning about a missing probe continues with if it can name one, else "".
 func probeHint(spec *swarm.ServiceSpec, image v1.Config) string {
 	if hint := probeSpec(spec).InheritHint(image.Healthcheck); hint != "" {
 		return hint + how(spec, remedy.ProbeInherit.On())
 	}
 	probe := labelProbe(image.Labels[advisory.Label])
 	if probe == nil {
-		return ""
+		return portHint(spec)
 	}
 	if preset.In(spec.Labels) && probeSpec(spec).UsesImageCommand() {
 		return fmt.Sprintf("; its image's label %s feeds only the status and updates, and suggests this probe for the traffic%s", advisory.Label, how(spec, probe...))
 	}
 	return fmt.Sprintf("; its image's label %s suggests this probe%s", advisory.Label, how(spec, probe...))
+}
+
+// portHint suggests a probe of the first port to a service from a file, unless the file has said something about probes.
+// Other services keep the warning in the words that their clients may know.
+func portHint(spec *swarm.ServiceSpec) string {
+	c := spec.TaskTemplate.ContainerSpec
+	disabled := c.Healthcheck != nil && len(c.Healthcheck.Test) > 0
+	for name := range c.Labels {
+		disabled = disabled || strings.HasPrefix(name, healthcheck.LabelPrefix) && name != healthcheck.LabelInherit
+	}
+	ports := publishedPorts(spec)
+	i := slices.IndexFunc(ports, func(p healthcheck.PublishedPort) bool { return p.Proto == "" || p.Proto == "tcp" })
+	if spec.Labels[stackLabel] == "" || disabled || i < 0 {
+		return ""
+	}
+	return "; add a probe" + how(spec, remedy.ProbeTCP.To(fmt.Sprint(ports[i].Target)))
 }
 
 // labelProbe returns the probe for a value of advisory.Label, or nil if there is none.

@@ -9,6 +9,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"satld/healthcheck"
+	"satld/internal/model/remedy"
 	"satld/internal/util/fault"
 )
 
@@ -38,4 +39,17 @@ func withImage(spec *swarm.ServiceSpec, image *v1.HealthConfig, assumed healthch
 		return assumed
 	}
 	return probe
+}
+
+// nothingInheritedWarnings warns if a Compose file relies on the HEALTHCHECK of an image that has none.
+// `satl compose` sets this value of the label for a healthcheck without a test, and for the condition service_healthy.
+func nothingInheritedWarnings(spec *swarm.ServiceSpec, probe healthcheck.Policy, exposed map[string]struct{}) []string {
+	if probe.Probed || spec.Labels[stackLabel] == "" || spec.TaskTemplate.ContainerSpec.Labels[healthcheck.LabelInherit] != "docker" {
+		return nil
+	}
+	step := "give it a healthcheck with a test"
+	if _, known := exposed[likelyPort(exposed)+"/tcp"]; known {
+		step += ", or probe its port" + how(spec, remedy.ProbeTCP.To(likelyPort(exposed)))
+	}
+	return []string{fmt.Sprintf("service %s has no probe, and its image has no HEALTHCHECK, so the condition service_healthy waits only until it runs: %s", spec.Name, step)}
 }

@@ -3,9 +3,11 @@
 package admit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -26,7 +28,37 @@ func probeError(spec *swarm.ServiceSpec, err error, exposed map[string]struct{})
 	if spec.Labels[stackLabel] != "" {
 		text = "label " + text[strings.Index(text, ": ")+len(": "):]
 	}
-	return under("labels", fault.Invalid("%s%s", text, completeProbe(spec, wrong.Field, likelyPort(exposed))))
+	step := cmp.Or(pathOnly(spec, wrong.Field), completeProbe(spec, wrong.Field, likelyPort(exposed)))
+	return under("labels", fault.Invalid("%s%s", text, step))
+}
+
+// notAPath matches what people write instead of a path: a URL, an address, a port, or a path without its slash.
+var notAPath = regexp.MustCompile(`^(?:(https?)://[^/:]*|localhost|127\.0\.0\.1|0\.0\.0\.0)?(?::?(\d+)(?:/|$))?/?([^\s#]*)$`)
+
+// pathOnly returns a sentence with the right value for a label of an HTTP probe that has no path, or "".
+func pathOnly(spec *swarm.ServiceSpec, refused string) string {
+	value := spec.TaskTemplate.ContainerSpec.Labels[refused]
+	settings := []remedy.Setting{remedy.ProbeHTTP, remedy.ProbeHTTPS, remedy.ReadyHTTP}
+	i := slices.IndexFunc(settings, func(s remedy.Setting) bool { return slices.Contains(s.Path(), refused) })
+	m := notAPath.FindStringSubmatch(value)
+	if i < 0 || m == nil || strings.HasPrefix(value, "/") {
+		return ""
+	}
+	scheme, port, path := m[1], m[2], "/"+m[3]
+	if value == "true" {
+		path = "/"
+	}
+	changes, portSetting := []remedy.Change{settings[i].To(path)}, remedy.ProbePort
+	switch {
+	case settings[i] == remedy.ReadyHTTP:
+		portSetting = remedy.ReadyPort
+	case scheme == "https" && settings[i] == remedy.ProbeHTTP:
+		changes[0].Setting, changes[0].Replaces = remedy.ProbeHTTPS, []string{remedy.ProbeHTTP.String()}
+	}
+	if port != "" {
+		changes = append(changes, portSetting.To(port))
+	}
+	return ". The probe connects to the task itself, so write only the path" + how(spec, changes...)
 }
 
 // likelyPort returns the only TCP port that an image exposes, or else an example.

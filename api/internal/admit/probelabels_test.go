@@ -12,12 +12,17 @@ import (
 
 func TestRefusedProbeLabels(t *testing.T) {
 	for label, end := range map[string]string{
-		"satl.health.http=/":       "`services: {web: {labels: {satl.health.http.port: \"8000\"}}}`",
-		"satl.health.https=/":      "`services: {web: {labels: {satl.health.http.port: \"8000\"}}}`",
-		"satl.ready.http=/":        "`services: {web: {labels: {satl.ready.http.port: \"8000\"}}}`",
-		"satl.health.http.port=80": "`services: {web: {labels: {satl.health.http: \"/\"}}}`",
-		"satl.health.action=none":  "{satl.health.http: \"/\", satl.health.http.port: \"8000\"}}}`",
-		"satl.health.tcp=eighty":   `"eighty"`,
+		"satl.health.http=/":                    "`services: {web: {labels: {satl.health.http.port: \"8000\"}}}`",
+		"satl.health.https=/":                   "`services: {web: {labels: {satl.health.http.port: \"8000\"}}}`",
+		"satl.ready.http=/":                     "`services: {web: {labels: {satl.ready.http.port: \"8000\"}}}`",
+		"satl.health.http.port=80":              "`services: {web: {labels: {satl.health.http: \"/\"}}}`",
+		"satl.health.action=none":               "{satl.health.http: \"/\", satl.health.http.port: \"8000\"}}}`",
+		"satl.health.http=health":               "{satl.health.http: \"/health\"}}}`",
+		"satl.health.http=http://localhost/a?b": "{satl.health.http: \"/a?b\"}}}`",
+		"satl.health.http=localhost:81/a":       "{satl.health.http: \"/a\", satl.health.http.port: \"81\"}}}`",
+		"satl.health.http=https://web:8443":     "{satl.health.https: \"/\", satl.health.http.port: \"8443\"}}}`",
+		"satl.ready.http=81":                    "{satl.ready.http: \"/\", satl.ready.http.port: \"81\"}}}`",
+		"satl.health.tcp=eighty":                `"eighty"`,
 	} {
 		name, value, _ := strings.Cut(label, "=")
 		spec := &swarm.ServiceSpec{Annotations: swarm.Annotations{Name: "shop_web", Labels: map[string]string{stackLabel: "shop"}}}

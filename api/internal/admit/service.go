@@ -177,6 +177,7 @@ func admitHealth(spec *swarm.ServiceSpec, images Images) (Result, error) {
 	}
 	if inherits := probeSpec(spec).Inherits(); inherits && known {
 		probe = withImage(spec, image.Healthcheck, probe)
+		probe.Warnings = append(probe.Warnings, nothingInheritedWarnings(spec, probe, image.ExposedPorts)...)
 	} else {
 		a.Assumed = inherits
 	}

@@ -3,8 +3,11 @@
 package admit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -14,6 +17,7 @@ import (
 	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/internal/model/portaddr"
+	"satld/internal/model/remedy"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -114,7 +118,7 @@ func (k *Checker) Stack(stack satl.Stack) error {
 				return inStack(spec, under("networks", err))
 			}
 		}
-		if err := claimPorts(ports, converted); err != nil {
+		if err := claimPorts(ports, converted, stack.Services, spec); err != nil {
 			return inStack(spec, under("ports", err))
 		}
 	}
@@ -141,7 +145,8 @@ func (k *Checker) publishedByOthers(stack satl.Stack) portaddr.Claims[string] {
 }
 
 // claimPorts adds the ports of a service, and returns an error if the leader would refuse one of them.
-func claimPorts(taken portaddr.Claims[string], spec *api.ServiceSpec) error {
+// request is that service among all of its stack.
+func claimPorts(taken portaddr.Claims[string], spec *api.ServiceSpec, all []swarm.ServiceSpec, request *swarm.ServiceSpec) error {
 	if spec.Endpoint == nil {
 		return nil
 	}
@@ -150,11 +155,45 @@ func claimPorts(taken portaddr.Claims[string], spec *api.ServiceSpec) error {
 	}
 	for _, p := range spec.Endpoint.Ports {
 		if rival, found := taken.Rival(p); found {
-			return fault.Invalid("port '%d' is already in use by service '%s'%s", p.PublishedPort, rival.Holder, rival.Where(p))
+			step := cmp.Or(rival.Where(p), ". Choose another published port"+republish(request, p, freePort(p, taken, all)))
+			return fault.Invalid("port '%d' is already in use by service '%s'%s", p.PublishedPort, rival.Holder, step)
 		}
 	}
 	taken.Add(spec.Annotations.Name, spec.Endpoint.Ports...)
 	return nil
+}
+
+// freePort returns a number near that of a port which no service has or is about to get, or 0.
+func freePort(p *api.PortConfig, taken portaddr.Claims[string], planned []swarm.ServiceSpec) uint32 {
+	first := p.PublishedPort + 1
+	if p.PublishedPort < 1024 {
+		first = 8000 + p.PublishedPort // 81 would be a surprise
+	}
+	for n := first; n <= math.MaxUint16; n++ {
+		next := portaddr.NumberOf(&api.PortConfig{Protocol: p.Protocol, PublishedPort: n})
+		wanted := slices.ContainsFunc(planned, func(s swarm.ServiceSpec) bool {
+			return s.EndpointSpec != nil && slices.ContainsFunc(s.EndpointSpec.Ports, func(c swarm.PortConfig) bool { return c.PublishedPort == n })
+		})
+		if len(taken[next]) == 0 && !wanted {
+			return n
+		}
+	}
+	return 0
+}
+
+// republish returns the end of a sentence that asks to publish a port under another number.
+// It has YAML only if PUBLISHED:TARGET says all about the port.
+func republish(spec *swarm.ServiceSpec, p *api.PortConfig, number uint32) string {
+	everywhere := !slices.ContainsFunc(portaddr.Addrs(p.Name), netip.Addr.IsValid)
+	switch {
+	case number == 0:
+		return ""
+	case !everywhere || p.Protocol != api.ProtocolTCP || p.PublishMode != api.PublishModeIngress:
+		return fmt.Sprintf(", such as %d", number)
+	}
+	change := remedy.Retarget(uint16(p.TargetPort), []string{fmt.Sprintf("%d:%d", number, p.TargetPort)})
+	change.Replaces = []string{fmt.Sprintf("%d:%d", p.PublishedPort, p.TargetPort)}
+	return how(spec, change)
 }
 
 // admitStartOrder refuses a service that would wait for itself, directly or through others.

@@ -172,7 +172,15 @@ func admitResources(spec *swarm.ServiceSpec) error {
 	if l := r.Limits; l != nil && (l.NanoCPUs < 0 || l.MemoryBytes < 0) {
 		return fault.Invalid("invalid resource limits: cannot be negative")
 	}
+	if l := r.Limits; l != nil {
+		if err := admitMemory("limits", l.MemoryBytes); err != nil {
+			return err
+		}
+	}
 	if res := r.Reservations; res != nil {
+		if err := admitMemory("reservations", res.MemoryBytes); err != nil {
+			return err
+		}
 		if res.NanoCPUs < 0 || res.MemoryBytes < 0 {
 			return fault.Invalid("invalid resource reservations: cannot be negative")
 		}
@@ -181,6 +189,14 @@ func admitResources(spec *swarm.ServiceSpec) error {
 				return fault.Invalid("invalid generic resource: must be either named or discrete")
 			}
 		}
+	}
+	return nil
+}
+
+// admitMemory refuses what the leader would, in its words, but before a deploy has created anything.
+func admitMemory(kind string, bytes int64) error {
+	if bytes > 0 && bytes < 4<<20 {
+		return under("deploy.resources."+kind+".memory", fault.Invalid("invalid memory value %d: Must be at least 4MiB", bytes))
 	}
 	return nil
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/cli/pkg/kvfile"
+
+	"satld/cmd/satl/internal/fileline"
 )
 
 // compose-go opens env_file and label_file itself, so its table of formats is the place to decode them.
@@ -55,17 +57,19 @@ func parseEnv(r io.Reader, name string, vars map[string]string, lookup func(stri
 			fmt.Fprintf(&earlier, `%s="${%s%[1]s}" `, key, earlierPrefix)
 		}
 	}
-	parsed, err := dotenv.ParseWithLookup(io.MultiReader(&earlier, bytes.NewReader(text)), func(key string) (string, bool) {
+	resolve := func(key string) (string, bool) {
 		if key, ok := strings.CutPrefix(key, earlierPrefix); ok {
 			return vars[key], true
 		}
 		return lookup(key)
-	})
-	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
 	}
-	maps.Copy(vars, parsed)
-	return nil
+	return fileline.InEnvFile(name, text, func() error {
+		parsed, err := dotenv.ParseWithLookup(io.MultiReader(&earlier, bytes.NewReader(text)), resolve)
+		if err == nil {
+			maps.Copy(vars, parsed)
+		}
+		return err
+	})
 }
 
 // parseRawEnv reads `format: raw`, in which a value is the rest of its line.

@@ -4,6 +4,7 @@ package compose
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -48,12 +49,16 @@ func (s *Source) Load(ctx context.Context, services []string) (*Project, error) 
 func (s *Source) load(ctx context.Context, services []string) (*Project, error) {
 	files := s.details.ConfigFiles
 	if len(files) == 0 {
-		return nil, fmt.Errorf("no Compose file (%s) in this directory or its parents: use --file", strings.Join(cli.DefaultFileNames, ", "))
+		return nil, fmt.Errorf("no Compose file (%s) in this directory or its parents\n%s", strings.Join(cli.DefaultFileNames, ", "), fileline.FindComposeFile("."))
 	}
 	model, err := s.loadModel(ctx, services)
 	if err == nil {
 		s.scaleModel(model)
+		s.warnOfMistakes(model)
 		return s.translate(model)
+	}
+	if s.skipped != nil && err.Error() == s.skipped.Error() { // its warning has the details
+		err = errors.New("a service has the skipped file as its env_file, so that file must be corrected")
 	}
 	// Some valid stack files are not valid for Compose, such as one with container_name and several replicas.
 	if len(files) > 1 || len(services) > 0 || aboutDroppedKey(err) {
@@ -92,7 +97,7 @@ func (s *Source) loadModel(ctx context.Context, services []string) (_ *types.Pro
 	}()
 	options := []func(*loader.Options){loader.WithDiscardEnvFiles, func(o *loader.Options) {
 		o.SetProjectName(loader.NormalizeProjectName(s.Name), true)
-		o.Interpolate.LookupValue, o.Interpolate.Substitute = s.details.LookupEnv, s.lines.Substitute()
+		o.Interpolate.LookupValue, o.Interpolate.Substitute = s.details.LookupEnv, s.lines.Substitute
 		o.SkipNormalization, o.Profiles, o.SelectedServices = true, s.profiles, services
 	}}
 	details := s.details

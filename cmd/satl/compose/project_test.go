@@ -124,7 +124,7 @@ func TestKeys(t *testing.T) {
 		{keys: `command: 'app a&b "c'`, problem: "services.web.command"},
 		{keys: "pid: ", want: "image: app", problem: "pid has no effect"},
 		{more: files{".env": "A='"}, want: "image: app", problem: "the file is skipped"},
-		{keys: "user: $A", more: files{".env": "A='"}, problem: "unterminated"},
+		{keys: "user: $A", more: files{".env": "A='"}, problem: ".env:1: a quote on this line is never closed"},
 		{keys: "user: '${NOT_SET:?name a user}'", problem: "name a user"},
 		{keys: "imgae: x", problem: "imgae is no key"},
 		{keys: "pull_policy: Never, network_mode: none", problem: "pull_policy"},

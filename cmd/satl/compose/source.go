@@ -46,6 +46,7 @@ type Source struct {
 	details  types.ConfigDetails
 	profiles []string
 	lines    fileline.Files
+	skipped  error // why an env file was not read
 }
 
 // Find reads the files of a project. The file "-" is stdin.
@@ -77,7 +78,7 @@ func (o Options) Find(stdin io.Reader) (*Source, error) {
 		return nil, err
 	}
 	s.Checkout = checkout.New(s.details.WorkingDir, cmp.Or(found.ConfigPaths...))
-	s.lines = fileline.Files{Dir: s.details.WorkingDir, Env: s.details.LookupEnv}
+	s.lines = fileline.Files{Dir: s.details.WorkingDir, Env: s.details.LookupEnv, EnvFile: cmp.Or(cmp.Or(o.EnvFiles...), ".env beside the Compose file")}
 	needsEnv := len(o.EnvFiles) > 0
 	for _, name := range found.ConfigPaths {
 		text, err := readComposeFile(name, stdin, &s.lines)
@@ -88,9 +89,10 @@ func (o Options) Find(stdin io.Reader) (*Source, error) {
 		needsEnv = needsEnv || bytes.ContainsRune(text, '$')
 	}
 	if envErr != nil && needsEnv {
-		return nil, fmt.Errorf("%w: correct it, or skip it with --env-file %s", envErr, os.DevNull)
+		return nil, fmt.Errorf("%w\nCorrect the file, or skip it with --env-file %s", envErr, os.DevNull)
 	} else if envErr != nil { // it may belong to another program
-		logrus.Warnf("%v: the file is skipped", envErr)
+		logrus.Warnf("%v; the file is skipped", envErr)
+		s.skipped = envErr
 	}
 	return s, s.setName(o.Name)
 }

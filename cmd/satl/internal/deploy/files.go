@@ -69,7 +69,7 @@ func (fs *files) declare(spec swarm.SecretSpec, content map[string]string) error
 	case spec.Driver != nil:
 		return fmt.Errorf("secret %s: secret drivers are not supported", spec.Name)
 	case len(spec.Data) == 0:
-		return fmt.Errorf("%s %s: its file is empty", fs.name, spec.Name)
+		return fmt.Errorf("%s %s: its file is empty: write the content into it", fs.name, spec.Name)
 	case twin == nil:
 		fs.declared = append(fs.declared, &file{SecretSpec: spec})
 		slices.SortFunc(fs.declared, func(a, b *file) int { return cmp.Compare(a.Name, b.Name) })

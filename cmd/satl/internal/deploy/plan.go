@@ -106,6 +106,9 @@ func Filter(stack string) filters.Args {
 func NewPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 	stack = stack.withValidNames()
 	p, namespace := &Plan{daemon: d, name: stack.Name, path: stack.Path, atomic: stack.Atomic, compose: stack.Compose}, convert.NewNamespace(stack.Name)
+	if stack.Compose && len(stack.File.Services) == 0 {
+		d.warn("the project has no service to deploy: add one under services, or activate those that have profiles with --profile")
+	}
 	secrets, configs, err := declaredFiles(d, stack)
 	if err != nil {
 		return nil, err

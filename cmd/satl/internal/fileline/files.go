@@ -2,8 +2,7 @@
 
 // Package fileline puts the file and the line before a message about a Compose project, as in "compose.yaml:12: ".
 //
-// The loaders keep no positions, so it parses the files again, and only when there is something to report. A message
-// gets no line unless exactly one fits.
+// The loaders keep no positions, so it parses the files again. A message gets no line unless exactly one fits.
 package fileline
 
 import (
@@ -27,9 +26,12 @@ import (
 type Files struct {
 	Dir string // of relative paths
 	Env template.Mapping
+	// EnvFile says where the user can set a variable, if not only in the shell.
+	EnvFile string
 
-	given []*file // in the order in which they are merged
-	read  []*file // these, and those that they include or extend
+	unset []string // the variables that have got a warning
+	given []*file  // in the order in which they are merged
+	read  []*file  // these, and those that they include or extend
 }
 
 type file struct {
@@ -69,6 +71,12 @@ func parse(text []byte) (documents []*yaml.Node, _ error) {
 		documents = append(documents, document.Content...)
 	}
 }
+
+func (f *file) lines() []string {
+	return strings.Split(strings.ReplaceAll(string(f.text), "\r\n", "\n"), "\n")
+}
+
+func isComment(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "#") }
 
 // at returns a line of the file as editors and terminals know it.
 func (f *file) at(line int) string {

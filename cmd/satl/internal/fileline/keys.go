@@ -3,6 +3,8 @@
 package fileline
 
 import (
+	"cmp"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +18,19 @@ import (
 const maxTypos = 2
 
 const ofService = "services.*."
+
+// synonyms are the words of Dockerfiles and of `docker run` for keys of a service. They are too different to pass for typos.
+var synonyms = map[string]string{
+	"cmd": "command", "env": "environment", "envs": "environment", "workdir": "working_dir", "publish": "ports",
+	"mount": "volumes", "mounts": "volumes", "memory": "mem_limit", "healthcheck.cmd": "test", "healthcheck.command": "test",
+}
+
+// isSection reports whether a key at the top of a file has names below it.
+func isSection(key string) bool {
+	return slices.Contains([]string{"services", "networks", "volumes", "secrets", "configs"}, key)
+}
+
+var notInName = regexp.MustCompile(`[^a-zA-Z0-9._-]+`)
 
 // outdentedKey returns the service of the subject if it has the name of a service's key, and nothing to run.
 func (s search) outdentedKey() (_ node, ok bool) {
@@ -55,6 +70,13 @@ func (s search) advice(below []node) string {
 	if len(parent) == 0 && isService(below) {
 		return ": if it is a service, indent it under services"
 	}
+	if len(parent) == 1 && isSection(parent[0]) {
+		return ": use only letters, digits, dots, dashes and underscores, as in " + cmp.Or(strings.Trim(notInName.ReplaceAllString(key, "-"), "-"), "app")
+	}
+	inService := strings.Join(path[min(2, len(path)):], ".")
+	if synonym := synonyms[strings.ToLower(inService)]; synonym != "" && path[0] == "services" {
+		return ": did you mean " + synonym + "?"
+	}
 	var nearest string
 	var homes []string // where a service has such a key
 	limit := min(maxTypos, len(key)/2)
@@ -70,6 +92,12 @@ func (s search) advice(below []node) string {
 			homes = append(homes, strings.TrimSuffix(strings.TrimPrefix(string(known), ofService), key))
 		}
 	}
+	var inner []string // the homes that are just below its parent
+	for _, home := range homes {
+		if rest, ok := strings.CutPrefix(home, strings.TrimSuffix(inService, key)); ok && len(parent) > 2 && strings.Count(rest, ".") == 1 {
+			inner = append(inner, strings.TrimSuffix(rest, "."))
+		}
+	}
 	switch {
 	case slices.Contains(homes, ""):
 		return ": it belongs directly under a service, so check its indentation"
@@ -77,6 +105,8 @@ func (s search) advice(below []node) string {
 		return ": did you mean " + nearest + "?"
 	case len(homes) == 1:
 		return ": it belongs under " + strings.TrimRight(homes[0], ".[]*")
+	case len(inner) > 0:
+		return ": it belongs under " + strings.Join(slices.Sorted(slices.Values(inner)), " or ")
 	}
 	return ": remove it, or begin its name with x- to keep it as a note"
 }

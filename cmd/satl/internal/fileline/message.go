@@ -4,11 +4,8 @@ package fileline
 
 import (
 	"errors"
-	"regexp"
-	"slices"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/sirupsen/logrus"
 
 	"satld/internal/model/reason"
@@ -60,62 +57,46 @@ func (f *Files) OfDeploy(err error) error {
 	return located{err, text + strings.TrimPrefix(err.Error(), first)}
 }
 
+// Warn logs a warning that begins with the path of a key, with its line.
+func (f *Files) Warn(message string) { logrus.Warn(f.locate(message, false, false)) }
+
 func (f *Files) locate(message string, unmerged, loading bool) string {
 	subject, ok := reason.SubjectOf(message)
 	switch {
 	case len(f.given) == 0, !ok && !loading:
 		return message
 	case !ok:
-		return message + f.nextStep(message, node{})
+		return reason.Plain(message) + f.nextStep(message, node{})
 	}
 	s := search{f, subject, unmerged || subject.Interpolating}
 	if service, ok := s.outdentedKey(); ok && loading {
-		return service.at() + ": " + service.name() + " is read as the name of a service: if it is a key of the service above, indent it like the other keys"
+		text := service.at() + ": " + service.name() + " is read as the name of a service: if it is a key of the service above, indent it like the other keys"
+		if isSection(service.name()) {
+			text += ". If it declares " + service.name() + ", begin the line without spaces"
+		}
+		return text
 	}
 	n, ok := s.find()
 	step := ""
-	if kind, _ := reason.MistakeOf(message); loading || kind.IsUndeclared() { // the daemon's refusals have their own
+	kind, _ := reason.MistakeOf(message)
+	inDeploy := kind.ArisesInDeploy() // other refusals of the daemon have their own steps
+	if kind == reason.MissingFile {
+		inDeploy = ok && subject.Path == "" // else the path may start elsewhere, or be on another node
+	}
+	if loading || inDeploy {
 		step = f.nextStep(message, n)
 	}
-	if !ok {
-		return message + s.advice(nil) + step
+	if !ok && !loading && step == "" {
+		return message
+	} else if !ok {
+		return reason.Plain(message) + s.advice(nil) + step
 	}
+	subject.Text = reason.Plain(subject.Text)
 	if isEmpty := n.isScalar() && n.value.ShortTag() == "!!null"; isEmpty && subject.File != "" && !subject.Unknown {
 		return n.at() + ": " + subject.Text + ", but it is empty: indent the lines that belong to it, or remove it"
 	}
+	if (kind == reason.NoList || kind == reason.NoMapping) && n.isBelowKey() {
+		return n.file.at(n.value.Line) + ": " + subject.Text + step
+	}
 	return n.at() + ": " + subject.Text + s.advice(n.children()) + step
-}
-
-var variableName = regexp.MustCompile(`\w+`)
-
-// Substitute returns a template.Substitute whose warning about an unset variable has the lines that use it.
-func (f *Files) Substitute() func(string, template.Mapping) (string, error) {
-	warned := map[[2]string]bool{}
-	return func(text string, env template.Mapping) (string, error) {
-		replace := func(reference string, env template.Mapping, c *template.Config) (string, error) {
-			value, set, err := template.DefaultReplacementAppliedFunc(reference, env, c)
-			if set || err != nil {
-				return value, err
-			}
-			name := variableName.FindString(reference)
-			if use := [2]string{text, name}; !warned[use] {
-				warned[use] = true
-				logrus.Warnf("%sThe %q variable is not set. Defaulting to a blank string.", f.linesWith(text), name)
-			}
-			return value, nil
-		}
-		return template.SubstituteWithOptions(text, env, template.WithoutLogging, template.WithReplacementFunction(replace))
-	}
-}
-
-// linesWith returns the lines that have a value, as the start of a message.
-func (f *Files) linesWith(value string) string {
-	var lines []string
-	for _, n := range f.scalars(func(n node) bool { return n.value.Value == value }) {
-		lines = append(lines, n.at())
-	}
-	if len(lines) == 0 {
-		return ""
-	}
-	return strings.Join(slices.Compact(lines), ", ") + ": "
 }

@@ -21,6 +21,12 @@ type search struct {
 	unmerged bool
 }
 
+// shortKeys are the other ways to write the keys of a service that the daemon names.
+var shortKeys = map[string]string{
+	"deploy.resources.limits.memory":       "mem_limit",
+	"deploy.resources.reservations.memory": "mem_reservation",
+}
+
 // find returns the line of the subject.
 func (s search) find() (_ node, ok bool) {
 	if n, ok := only(s.scalars(func(n node) bool { return s.Opens != "" && n.value.Value != "" && s.path(n) == s.Opens })); ok || s.Path == "" {
@@ -28,6 +34,9 @@ func (s search) find() (_ node, ok bool) {
 	}
 	path := strings.Split(s.Path, ".")
 	found, owners := s.walk(path)
+	if short, ok := shortKeys[strings.Join(path[min(2, len(path)):], ".")]; ok && len(found) == 0 {
+		found = inEffect(get(s.withBases(owners), short))
+	}
 	if s.Interpolating {
 		return s.findVariable(found)
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/schema"
+	"github.com/compose-spec/compose-go/v2/tree"
 	"go.yaml.in/yaml/v4"
 
 	"satld/internal/model/reason"
@@ -29,18 +30,19 @@ func (f *Files) syntaxError() string {
 		if !ok {
 			return ""
 		}
-		line, text := explain(e, strings.Split(strings.ReplaceAll(string(one.text), "\r\n", "\n"), "\n"))
+		line, text := explain(e, one.lines())
 		return one.at(line) + ": " + text
 	}
 	for _, root := range roots {
-		if text := duplicateKey(root); text != "" {
+		if text := badKey(root); text != "" {
 			return text
 		}
 	}
 	return ""
 }
 
-func duplicateKey(root node) string {
+// badKey describes the first key that is repeated or is no text, or returns "".
+func badKey(root node) string {
 	for n := range root.written() {
 		if n.value.Kind != yaml.MappingNode {
 			continue
@@ -48,6 +50,9 @@ func duplicateKey(root node) string {
 		lines := map[string]int{}
 		for pair := range slices.Chunk(n.value.Content, 2) {
 			key := pair[0]
+			if key.Kind == yaml.MappingNode {
+				return n.file.at(key.Line) + ": a value cannot begin with {{: write a variable as ${NAME}, or put the value in quotes"
+			}
 			if first, ok := lines[key.Value]; ok && key.Value != "<<" {
 				return fmt.Sprintf("%s: the key %s is already defined at line %d: merge the two, or check their indentation", n.file.at(key.Line), key.Value, first)
 			}
@@ -106,6 +111,9 @@ func explain(e reason.YAMLError, lines []string) (line int, text string) {
 	case e.Kind != reason.Misaligned && e.Kind != reason.ExtraColon:
 		return e.Line, "invalid YAML: " + e.Text
 	}
+	if mixesItemsAndKeys(lines[:e.Line]) {
+		return e.Line, "a block has either items or keys: begin all of its lines with a dash, or none"
+	}
 	if line, spaces, ok := reindent(lines, e.Line); ok {
 		return line, fmt.Sprintf("wrong indentation: begin this line with %d spaces instead of %d", spaces, indentOf(lines[line-1]))
 	}
@@ -113,6 +121,26 @@ func explain(e reason.YAMLError, lines []string) (line int, text string) {
 		return e.Line, "this line continues the value above it: indent both alike, or remove that value"
 	}
 	return e.Line, "this line does not line up with those above it: indent all keys or items of a block by the same number of spaces"
+}
+
+// mixesItemsAndKeys reports whether only one of the last two lines is an item, although both are inside the same key.
+func mixesItemsAndKeys(lines []string) bool {
+	if len(lines) < 3 {
+		return false
+	}
+	isItem := func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "- ") }
+	last, before := lines[len(lines)-1], lines[len(lines)-2]
+	if indentOf(last) != indentOf(before) || isItem(last) == isItem(before) {
+		return false
+	}
+	for _, line := range slices.Backward(lines) {
+		if strings.TrimSpace(line) != "" && indentOf(line) < indentOf(last) {
+			name := strings.TrimSuffix(strings.TrimSpace(line), ":")
+			isOutdented := slices.Contains(schema.AttributePaths(), tree.Path(ofService+strings.Split(strings.TrimSpace(last), ":")[0]))
+			return !isOutdented && slices.Contains([]string{"environment", "labels", "args"}, name)
+		}
+	}
+	return false
 }
 
 // bareWords returns the number of the last line that is no comment if it is neither a key nor an item, or else 0.

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package compose
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+)
+
+// warnOfMistakes warns about what is valid, but cannot do what its author probably wants.
+func (s *Source) warnOfMistakes(model *types.Project) {
+	for _, name := range model.ServiceNames() {
+		service := model.Services[name]
+		s.lines.WarnOfOverlooked(name)
+		warnings := []string{sharedDatabase(service, model.Volumes)}
+		for _, other := range model.ServiceNames() {
+			warnings = append(warnings, unreachable(service, model.Services[other]), neverProbed(service, model.Services[other]))
+		}
+		for _, warning := range warnings {
+			if warning != "" {
+				s.lines.Warn("services." + name + "." + warning)
+			}
+		}
+	}
+}
+
+// databaseDir matches where the usual images of PostgreSQL, MySQL and MongoDB keep their data.
+var databaseDir = regexp.MustCompile(`^(/var/lib/(postgresql(/data)?|mysql)|/var/db/(postgres|mysql)|/data/db)/?$`)
+
+// sharedDatabase returns a warning if several replicas would write the files of one database.
+func sharedDatabase(s types.ServiceConfig, volumes types.Volumes) string {
+	if s.Deploy != nil && s.Deploy.Placement.MaxReplicas == 1 { // each has the files of its own node
+		return ""
+	}
+	for _, v := range s.Volumes {
+		named := v.Type == types.VolumeTypeVolume && v.Source != "" || v.Type == types.VolumeTypeBind
+		ofEach := strings.Contains(v.Source+volumes[v.Source].Name, "{{") // a template
+		if s.GetScale() > 1 && named && !ofEach && !v.ReadOnly && databaseDir.MatchString(v.Target) {
+			return fmt.Sprintf("volumes: its %d replicas would all write the database in %q, which can destroy it: run one replica", s.GetScale(), v.Target)
+		}
+	}
+	return ""
+}
+
+// unreachable returns a warning if a service seems to connect to another one, with which it shares no network.
+func unreachable(s, other types.ServiceConfig) string {
+	theirs := slices.Sorted(maps.Keys(other.Networks))
+	shared := slices.ContainsFunc(theirs, func(name string) bool { _, ok := s.Networks[name]; return ok })
+	if shared || len(theirs) == 0 || len(s.Networks) == 0 {
+		return ""
+	}
+	// A dependency may only be meant as an order, so it counts only if one of the two seems to lack the key networks.
+	on, depends := s.DependsOn[other.Name]
+	forgotten := depends && on.Condition != types.ServiceConditionCompletedSuccessfully && (onlyInDefault(s) || onlyInDefault(other))
+	if !forgotten && !namesHost(s, other.Name) {
+		return ""
+	}
+	all := append(slices.Sorted(maps.Keys(s.Networks)), theirs[0])
+	return fmt.Sprintf("networks: %s shares no network with %s, so it cannot connect to it. If it should, give %[1]s 'networks: [%[3]s]'", s.Name, other.Name, strings.Join(all, ", "))
+}
+
+func onlyInDefault(s types.ServiceConfig) bool {
+	_, ok := s.Networks["default"]
+	return ok && len(s.Networks) == 1
+}
+
+// namesHost reports whether a variable of a service has a name as its host, as DB_HOST=db and URL=redis://db:6379 do.
+func namesHost(s types.ServiceConfig, host string) bool {
+	inURL := regexp.MustCompile(`://([^/]*@)?` + regexp.QuoteMeta(host) + `(:\d+)?(/|$)`)
+	for name, value := range s.Environment {
+		if value != nil && (*value == host && strings.HasSuffix(name, "HOST") || inURL.MatchString(*value)) {
+			return true
+		}
+	}
+	return false
+}
+
+// neverProbed returns a warning if a service waits for the health of one whose healthcheck is disabled.
+// Only the daemon knows whether an image has none.
+func neverProbed(s, other types.ServiceConfig) string {
+	hc := other.HealthCheck
+	disabled := hc != nil && (hc.Disable || slices.Equal(hc.Test, []string{"NONE"})) && !hasProbeLabel(other.Labels)
+	if !disabled || isJob(other) || s.DependsOn[other.Name].Condition != types.ServiceConditionHealthy {
+		return ""
+	}
+	return fmt.Sprintf("depends_on.%s: the healthcheck of %[1]s is disabled, so service_healthy waits only until it runs: give %[1]s a healthcheck with a test", other.Name)
+}

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package compose
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+)
+
+// said returns all that loading a project prints, and then what becomes of a refusal of its deploy.
+func said(t *testing.T, dir files, refusal string) string {
+	t.Helper()
+	p, log, err := load(t, Options{}, dir)
+	if err == nil {
+		err = p.CheckImages()
+		if refusal != "" {
+			err = errors.New(refusal)
+		}
+		err = p.Locate(err)
+	}
+	log = strings.NewReplacer(`\"`, `"`, `\n`, "\n").Replace(log)
+	if err != nil {
+		return log + err.Error()
+	}
+	return log
+}
+
+// The YAML at the end of a message takes the place of the key that has the mistake, and then nothing more is said.
+func TestPastedYAMLCures(t *testing.T) {
+	const start = "services:\n  web:\n    image: app\n"
+	for _, c := range []struct{ before, mistake, indent, want string }{
+		{start, "    ports:\n      -8080:80 #!\n      -8443:443\n", "  ", `- "8080:80"` + "\n" + `    - "8443:443"`},
+		{start, "    ports:\n      \"8080:80\"\n", "  ", `- "8080:80"`},
+		{start, "    environment:\n      -A=b #!\n      -C=d\n", "  ", `- "C=d"`},
+		{start, "    environment:\n      A=b c #!\n      C=\"d\"\n", "  ", "A: \"b c\"\n    C: \"d\""},
+		{start, "    healthcheck: curl localhost #!\n", "  ", `test: "curl localhost"`},
+		{"services:\n", "  web:\n    image:app:1 #!\n", "", `image: "app:1"`},
+		{"services:\n  web:\n", "    image: App:V1 #!\n", "  ", "image: app:V1"},
+		{"services:\n  web:\n", "    image: \u201capp:1\u201d #!\n", "  ", "image: app:1"},
+		{start + "    secrets: [pw]\nsecrets:\n", "  pw: hunter2 #!\n", "", "file: ./pw.txt"},
+	} {
+		dir := files{base: c.before + c.mistake}
+		message := said(t, files{base: strings.Replace(dir[base], " #!", "", 1)}, "") // a comment would end the value
+		if strings.Contains(c.mistake, "#!") {
+			checkLine(t, dir, message, c.want)
+		}
+		_, advice, _ := strings.Cut(message, ":\n")
+		cured := c.before + c.indent + strings.ReplaceAll(advice, "\n", "\n"+c.indent)
+		if again := said(t, files{base: cured}, ""); again != "" || !strings.Contains(advice, c.want) {
+			t.Errorf("%s\nleads to\n%s\n%s", message, cured, again)
+		}
+	}
+}
+
+func TestStepsCure(t *testing.T) {
+	const db = "  db:\n    image: db\n"
+	for _, c := range []struct{ text, words, old, new string }{
+		{"services:\n  my web: {image: a} #!\n", `"my web" cannot be a name in services: use only letters, digits, dots, dashes and underscores, as in my-web`, "my web", "my-web"},
+		{web + "    restart: true #!\n", "Write always, ", "true", "always"},
+		{web + "    restart: false #!\n", `"no" with its quotes`, "false", `"no"`},
+		{web + "    pull_policy: Always #!\n", "Write always, ", "Always", "always"},
+		{web + "    env: {A: b} #!\n", "did you mean environment?", "env:", "environment:"},
+		{web + "    healthcheck: {command: a} #!\n", "healthcheck.command is no key of Compose: did you mean test?", "command", "test"},
+		{web + "    deploy: {resources: {memory: 1G}} #!\n", "belongs under limits or reservations", "memory: 1G", "limits: {memory: 1G}"},
+		{web + "    environment:\n      - A=b\n      C: d #!\n", "either items or keys", "C: d", "- C=d"},
+		{web + "    environment:\n      A: {{ B }} #!\n", "put the value in quotes", "{{ B }}", "'{{ B }}'"},
+		{web + "    volumes:\n      - ./a: /a #!\n", "without spaces", ": /a", ":/a"},
+		{web + "    ports: ['80 : 80'] #!\n", "PUBLISHED:TARGET", " : ", ":"},
+		{web + "    command: echo it's #!\n", "Close each quote", "echo it's", `["echo", "it's"]`},
+		{web + "    container_name: web #!\n    deploy: {replicas: 2}\n", "Remove container_name", "container_name: web", ""},
+		{web + "    user: ${NOT_SET:?} #!\n", "the line NOT_SET=VALUE in .env beside", "NOT_SET", "SET"},
+		{web + "    user: a$NOT_SET #!\n", "write $$", "$", "$$"},
+		{"", "is empty\nBegin the file with a service", "", web},
+
+		// These deploy, with a warning.
+		{web + "    volumes:\n      - ./a:/a:z,cached\n      - ./b:/b:readonly #!\n", `the mount is writable. For a read-only one, write "./b:/b:ro"`, "readonly", "ro"},
+		{web + "    expose: ['81:80'] #!\n", "put it under ports", "expose", "ports"},
+		{web + "    volumes: [./a:/var/lib/mysql] #!\n    scale: 2\n", "run one replica", "scale: 2", "scale: 1"},
+		{"services:\n  web: #!\n    image: a\n    environment: {U: 'pg://u@db/a'}\n" + db + "    networks: [back]\nnetworks: {back: {}}\n",
+			"give web 'networks: [default, back]'", "image: a\n", "image: a\n    networks: [default, back]\n"},
+		{web + "    depends_on:\n      db: {condition: service_healthy} #!\n" + db + "    healthcheck: {disable: true}\n", "waits only until it runs", "disable: true", "test: a"},
+	} {
+		dir := files{base: c.text, ".env": "SET=a"}
+		checkLine(t, dir, said(t, dir, ""), c.words)
+		dir[base] = strings.Replace(c.text, c.old, c.new, 1)
+		if again := said(t, dir, ""); again != "" {
+			t.Errorf("%s\n%s", dir[base], again)
+		}
+	}
+}
+
+func TestStepsOfADeploy(t *testing.T) {
+	const relative = `services.web.volumes: invalid mount config for type "bind": invalid mount path: 'data' mount path must be absolute`
+	for _, c := range []struct{ text, refusal, words string }{
+		{"    volumes:\n      - ./a:/a\n      - ./data:data:ro #!\n", relative, `- "./data:/data:ro"`},
+		{"    volumes: [a/b:/a] #!\n", `service web: undefined volume "a/b"`, "write ./a/b instead"},
+		{"    working_dir: app #!\n", "services.web.working_dir: the working directory 'app' is invalid, it needs to be an absolute path", `working_dir: "/app"`},
+		{"    mem_limit: 512 #!\n", "services.web.deploy.resources.limits.memory: invalid memory value 512: Must be at least 4MiB", "without a unit is bytes"},
+		{"    secrets: [pw] #!\nsecrets: {pw: {external: true}}\n", "service web: secret not found: pw", "satl secret create pw FILE"},
+		{"    networks: [a] #!\nnetworks: {a: {external: true}}\n", "services.web.networks: network a not found", "satl network create -d overlay --attachable a"},
+		{"    secrets: [s]\nsecrets:\n  s: {file: /none/s} #!\n", "open /none/s: no such file or directory", "Create the file"},
+		{"    deploy:\n      restart_policy:\n        condition: always #!\n", `services.web: invalid RestartCondition: "always"`, "Write any"},
+	} {
+		dir := files{base: web + c.text}
+		checkLine(t, dir, said(t, dir, c.refusal), c.words)
+	}
+}
+
+func TestUnsetVariablesAreReportedOnce(t *testing.T) {
+	got := said(t, files{base: web + "    user: $NOT_SET\n    hostname: a${NOT_SET}$NOR_THIS\n    domainname: $$NOT_SET\n"}, "")
+	for words, want := range map[string]int{`compose.yaml:4, compose.yaml:5: The "NOT_SET"`: 1, "is not set": 2, "write $$": 1} {
+		if strings.Count(got, words) != want {
+			t.Errorf("want %q %d times in\n%s", words, want, got)
+		}
+	}
+}
+
+func TestMistakesInEnvFiles(t *testing.T) {
+	for line, words := range map[string]string{
+		"MY VAR=hunter2": "write NAME=value",
+		"B@=hunter2":     "write NAME=value",
+		`B="hunter2`:     "never closed",
+		"B=hunter2${a":   "single quotes",
+		"B=hunter2$word": "single quotes",
+	} {
+		for _, name := range []string{".env", "a.env"} {
+			dir := files{base: web + "    env_file: " + name + "\n", name: "# $word\nA=1\n" + line + "\nC=3\n"}
+			got := said(t, dir, "")
+			if !strings.Contains(got, name+":3: ") || !strings.Contains(got, words) || strings.Contains(got, "hunter2") || words != "single quotes" && strings.Count(got, words) != 1 {
+				t.Errorf("%s in %s: %s", line, name, got)
+			}
+		}
+	}
+	if got := said(t, files{base: web + "    env_file: a.env\n", "a.env": "B='a$word${a'\n"}, ""); got != "" {
+		t.Error(got)
+	}
+	if got := said(t, files{base: web + "    env_file: .env\n", ".env.example": ""}, ""); !strings.Contains(got, "Copy .env.example to .env") {
+		t.Error(got)
+	}
+}
+
+func TestComposeFileNearby(t *testing.T) {
+	for name, want := range map[string]string{"docker-compose.yml.txt": "mv ./docker-compose.yml.txt compose.yaml", "compse.yaml": "mv ./compse.yaml", "a.yaml": "with --file"} {
+		if got := said(t, files{name: web}, ""); !strings.Contains(got, want) {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+	t.Chdir(t.TempDir())
+	if err := errors.Join(os.Mkdir("shop", 0o700), os.WriteFile("shop/compose.yml", nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	s, err := Options{}.Find(nil)
+	if err == nil {
+		_, err = s.Load(t.Context(), nil)
+	}
+	if got := fmt.Sprint(err); !strings.Contains(got, "Found shop/compose.yml.") || !strings.Contains(got, "cd ./shop") {
+		t.Error(got)
+	}
+}

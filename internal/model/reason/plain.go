@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package reason
+
+import (
+	"regexp"
+	"strconv"
+	"sync"
+)
+
+type rewording struct {
+	*regexp.Regexp
+	plain string // a template for Expand
+}
+
+var rewordings = sync.OnceValue(func() []rewording {
+	as := func(pattern, plain string) rewording { return rewording{regexp.MustCompile(pattern), plain} }
+	return []rewording{
+		as(`(^|: )(services|networks|volumes|secrets|configs) additional properties '([^']+)'.* not allowed`, `$1"$3" cannot be a name in $2`),
+		as(`(^|: ) ?additional properties '([^']+)'.* not allowed`, "$1$2 is no key of Compose"),
+		as(` additional properties '([^']+)'.* not allowed`, ".$1 is no key of Compose"),
+		as(`(^|: )(?:\(root\) )?Additional property `, "$1"),
+		as(` Additional property `, "."),
+		as(`must be a array`, "must be a list"),
+		as(`must be a boolean, null, number or string`, "must be a single value"),
+		as(`must be a mapping or null`, "must be a mapping"),
+		as(`'(\w+)\[([^\]]+)\]([^' ]*)' `, "$1.$2$3: "),
+		as(`error while interpolating `, ""),
+		as(`failed to cast to expected type: strconv\.\w+: parsing (".*"): invalid syntax`, "$1 is not a number"),
+		as(`failed to cast to expected type: `, ""),
+		as(`(\.pull_policy '.*') does not match pattern .*`, "$1 is no known policy"),
+		as(`services\.\S+: can't set container_name and (\S+) as .*`, "services.$1.container_name names one container, but the service has several replicas"),
+		as(`(env file .+ not found): stat .*`, "$1"),
+		as(`invalid mount config for type "\w+": invalid mount path: ('.*') mount path must be absolute`, "the path $1 must be absolute"),
+		as(`EndpointSpec: duplicate published ports provided: `, ""),
+		as(`^empty compose file`, "the Compose file is empty"),
+		as(`top-level object must be a mapping`, "this is not a Compose file, because it does not begin with a key"),
+		as(`: invalid compose project$`, ""),
+	}
+})
+
+// Plain returns one line of a message about a Compose file without the jargon of the libraries.
+func Plain(message string) string {
+	for _, r := range rewordings() {
+		message = r.ReplaceAllString(message, r.plain)
+	}
+	return message
+}
+
+// EnvSyntax is a kind of mistake in an env file.
+type EnvSyntax int
+
+// The kinds.
+const (
+	BadEnvName   EnvSyntax = iota // a line does not begin with the name of a variable
+	OpenEnvQuote                  // a quoted value has no end
+	BadEnvDollar                  // a dollar sign begins no variable
+	UnsetInEnv                    // a value has a variable that is not set; this one is a warning
+)
+
+// EnvError is a message of the parser of env files. It has either the line or a text that is on it.
+type EnvError struct {
+	Kind EnvSyntax
+	Line int
+	Text string // the value, or the name of the unset variable
+}
+
+var envMessage = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?:line (\d+): (?:key cannot contain|unexpected character)|line \d+: unterminated quoted value (.+)|Invalid template: (".*")|The "(\w+)" variable is not set)`)
+})
+
+// OfEnv reads a message of compose-go's parser of env files.
+func OfEnv(message string) (e EnvError, found bool) {
+	var err error
+	switch m := envMessage().FindStringSubmatch(message); {
+	case m == nil:
+		return e, false
+	case m[1] != "":
+		e.Line, err = strconv.Atoi(m[1])
+	case m[2] != "":
+		e.Kind, e.Text = OpenEnvQuote, m[2]
+	case m[3] != "":
+		e.Kind = BadEnvDollar
+		e.Text, err = strconv.Unquote(m[3])
+	default:
+		e.Kind, e.Text = UnsetInEnv, m[4]
+	}
+	return e, err == nil
+}
