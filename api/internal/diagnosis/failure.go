@@ -4,7 +4,6 @@ package diagnosis
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -156,9 +155,6 @@ func (in Input) adviceOnDeadline(t *api.Task) string {
 	return fmt.Sprintf("See what its probes get with %s, and what it logs with %s.", command("health", in.name()), command("service", "logs", in.name()))
 }
 
-// unknownUser matches the error of a start with a user or group that the image lacks.
-var unknownUser = regexp.MustCompile(`unable to find (?:user|group) `)
-
 // failure returns why a task has failed.
 func (in Input) failure(t *api.Task) *satl.Problem {
 	e, status := in.evidence(t), fault.Line(orchestrator.ErrorOf(t))
@@ -192,8 +188,6 @@ func (in Input) failure(t *api.Task) *satl.Problem {
 	in.blameImage(p, status)
 	if m, found := in.createdSource(matching([]string{status}, notAFile)); found {
 		p.Advice = checkSource(m)
-	} else if unknownUser.MatchString(status) {
-		p.Advice = "The image has no such user or group. Create it in the image, or give a number instead of its name. Then " + in.words().Redeploy() + "."
 	}
 	return in.about(t, p)
 }

@@ -96,12 +96,12 @@ func fromCluster(spec *api.TaskSpec) bool {
 // blameImage rewrites a problem if the error or the log of its task shows a mistake of the Dockerfile, and reports whether it does.
 func (in Input) blameImage(p *satl.Problem, message string) bool {
 	rebuild := " in the Dockerfile of the image, and " + in.words().Rebuild() + "."
-	switch kind, name := reason.FaultOf(message); kind {
+	switch reason.FaultOf(message) {
 	case reason.NoCommand:
 		p.Cause = "cannot be started: neither the service nor its image has a command"
 		p.Advice = "Give the service a command. Or add a line CMD" + rebuild
 	case reason.NoUser:
-		p.Advice = "Its image has no user " + name + ". Correct the name, or use a number such as 1000. Or create the user with RUN, before any line USER," + rebuild
+		p.Advice = "The image has no such user. Correct the name, or use a number such as 1000. Or create the user with RUN, before any line USER," + rebuild
 	case reason.NoJSONList:
 		p.Cause += ": its command is a list that is not valid JSON, so a shell has taken it for the name of a program"
 		p.Advice = `Write CMD and ENTRYPOINT with double quotes and commas, like ["program", "argument"],` + rebuild

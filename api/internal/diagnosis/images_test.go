@@ -108,7 +108,7 @@ func TestCopyBetweenNodesNeedsNoRegistry(t *testing.T) {
 func TestMistakesOfDockerfiles(t *testing.T) {
 	for message, want := range map[string]string{
 		"no command specified, and image web:1 has no default one":                     "add a line CMD",
-		"start container: unable to find user bob: no matching entries in passwd file": "has no user bob",
+		"start container: unable to find user bob: no matching entries in passwd file": "has no such user",
 	} {
 		w := newWorld()
 		old, _ := w.failed(message, 0)

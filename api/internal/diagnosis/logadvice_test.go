@@ -116,12 +116,3 @@ func TestConsoleBeginsAtTheLastFrame(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
-
-func TestAdviceForAnUnknownUser(t *testing.T) {
-	w := newWorld()
-	w.failed("start container: unable to find user app: no matching entries in passwd file", 0)
-	p := Of(w.Input).Problem
-	if !strings.HasPrefix(p.Cause, "cannot be started: unable to find user app") || !strings.HasPrefix(p.Advice, "The image has no such user") {
-		t.Errorf("got %+v", p)
-	}
-}

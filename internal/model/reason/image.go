@@ -26,7 +26,7 @@ type Fault int
 const (
 	OtherFault Fault = iota
 	NoCommand
-	NoUser     // its name
+	NoUser
 	NoJSONList // the shell was given a list, such as ['a', 'b'], as its command
 )
 
@@ -78,4 +78,7 @@ var faults = sync.OnceValue(func() []wording[Fault] {
 })
 
 // FaultOf returns the mistake in an image that the error or the log of a task shows.
-func FaultOf(message string) (kind Fault, name string) { return recognize(faults(), message) }
+func FaultOf(message string) Fault {
+	kind, _ := recognize(faults(), message)
+	return kind
+}
