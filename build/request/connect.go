@@ -48,14 +48,11 @@ func Solve(ctx context.Context, c *client.Client, o client.SolveOpt, out io.Writ
 		return "", err
 	}
 	o.Frontend = "dockerfile.v0"
-	status := make(chan *client.SolveStatus)
-	shown := make(chan error, 1)
-	go func() {
-		_, err := display.UpdateFrom(context.WithoutCancel(ctx), status) // until the end of the build
-		shown <- err
-	}()
-	res, err := c.Solve(ctx, nil, o, status)
-	showErr := <-shown
+	var res *client.SolveResponse
+	err, showErr := showProgress(ctx, display, mode, func(reports chan *client.SolveStatus) (err error) {
+		res, err = c.Solve(ctx, nil, o, reports)
+		return err
+	})
 	if err != nil {
 		for _, s := range errdefs.Sources(err) {
 			_ = s.Print(out) // err is more important
