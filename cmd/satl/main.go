@@ -68,7 +68,9 @@ func run(ctx context.Context, args []string) error {
 	}
 	if err = connection.Connect(docker, *options, root.Flags()); err == nil {
 		cmd.SetArgs(args)
-		err = cmd.ExecuteContext(ctx)
+		if cmd, err = cmd.ExecuteContextC(ctx); docker.Err().IsTerminal() {
+			err = withSuggestion(cmd, err)
+		}
 	}
 	if len(args) > 0 && args[0] == "status" {
 		return exit.StatusError(err)

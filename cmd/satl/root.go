@@ -109,7 +109,9 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 
 	// These come last: they need the commands of the groups, or wrap what the groups have wrapped.
 	groupServiceFlags(root, docker)
+	wrapHelp(root)
 	escapeOutput(root, docker)
+	fitTables(root, docker)
 	rebrand.Hints(root, docker)
 	compose.AcceptShortNames(root, docker)
 	compose.HintAtServices(root, docker)

@@ -87,10 +87,15 @@ func (s Stream) room() (width, height int) {
 	return width - 1, height - 1
 }
 
+// Width returns the room in a line of a terminal, or 0 if there is no limit.
+func (s Stream) Width() int {
+	width, _ := s.room()
+	return width
+}
+
 // Live reports whether lines can change in place.
 func (s Stream) Live() bool {
-	width, _ := s.room()
-	return s.escapes && width > 0
+	return s.escapes && s.Width() > 0
 }
 
 // Paint returns a text in a tone, or unchanged if the stream has no colours.
@@ -108,8 +113,7 @@ func (s Stream) Warning(text string) string {
 	if !s.Terminal {
 		return text + "\n"
 	}
-	width, _ := s.room()
-	lines := WrapAdvice(WarningLabel, strings.TrimPrefix(text, WarningLabel), width)
+	lines := WrapAdvice(WarningLabel, strings.TrimPrefix(text, WarningLabel), s.Width())
 	return s.Paint(Warning, WarningLabel) + strings.TrimPrefix(strings.Join(lines, "\n"), WarningLabel) + "\n"
 }
 

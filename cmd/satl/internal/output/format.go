@@ -90,6 +90,11 @@ func PrintLine(out io.Writer, format string, texts ...string) {
 	fmt.Fprintf(out, format+"\n", args...)
 }
 
+// PrintWrapped prints a text, which may come from users, after a label. On a terminal it is wrapped.
+func PrintWrapped(out io.Writer, label, text string) {
+	fmt.Fprintln(out, strings.Join(display.Wrap(label, text, display.Of(out).Width(), 0), "\n"))
+}
+
 // PrintCells prints a row of a tabwriter's table.
 func PrintCells(out io.Writer, cells ...string) {
 	fmt.Fprintln(out, strings.Join(escape.Lines(cells), "\t"))

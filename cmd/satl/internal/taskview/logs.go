@@ -43,6 +43,7 @@ func ShowsLogs(docker command.Cli) bool {
 type Logs struct {
 	docker  command.Cli
 	view    View
+	selects func(lifecycle.Task) bool
 	options container.LogsOptions
 
 	mu       sync.Mutex
@@ -51,13 +52,16 @@ type Logs struct {
 }
 
 // NewLogs reads the flags of `service logs` from a command. With --tail, which counts the lines of each task, it
-// leaves out the past, except for a recent crash and unless --since asks for it.
-func NewLogs(cmd *cobra.Command, docker command.Cli, services []swarm.Service, name Namer) (*Logs, error) {
+// leaves out the past, except for a recent crash and unless --since asks for it. It shows only the tasks that
+// selects accepts.
+func NewLogs(cmd *cobra.Command, docker command.Cli, services []swarm.Service, name Namer, selects func(lifecycle.Task) bool) (*Logs, error) {
 	view, err := Read(cmd.Context(), docker.Client(), services, name)
 	if err != nil {
 		return nil, err
 	}
-	l := &Logs{docker: docker, view: view, prefixes: map[string]string{}, options: container.LogsOptions{
+	other := func(t lifecycle.Task) bool { return !selects(t) }
+	view.Present, view.Past = slices.DeleteFunc(view.Present, other), slices.DeleteFunc(view.Past, other)
+	l := &Logs{docker: docker, view: view, selects: selects, prefixes: map[string]string{}, options: container.LogsOptions{
 		ShowStdout: true, ShowStderr: true, Details: true, Follow: cmdtree.IsSet(cmd, "follow"), Timestamps: cmdtree.IsSet(cmd, "timestamps"),
 		Since: cmd.Flag("since").Value.String(), Tail: cmd.Flag("tail").Value.String(),
 	}}
@@ -148,12 +152,15 @@ func (l *Logs) print(ctx context.Context, out io.Writer, s swarm.Service, line [
 	id := attributes.Get("com.docker.swarm.task.id")
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, known := l.prefixes[id]; !known { // it has started since
-		t, _, err := l.docker.Client().TaskInspectWithRaw(ctx, id)
+	if _, known := l.prefixes[id]; !known { // it has started since, or is not selected
+		plain, _, err := l.docker.Client().TaskInspectWithRaw(ctx, id)
 		if err != nil {
 			return err
 		}
-		l.prefixes[id] = runewidth.FillRight(l.source(lifecycle.Task{Task: t, Service: s}), l.width) + " | "
+		l.prefixes[id] = ""
+		if t := (lifecycle.Task{Task: plain, Service: s}); l.selects(t) {
+			l.prefixes[id] = runewidth.FillRight(l.source(t), l.width) + " | "
+		}
 	}
 	if l.prefixes[id] == "" {
 		return nil

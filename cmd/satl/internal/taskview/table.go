@@ -5,7 +5,6 @@ package taskview
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -27,7 +26,6 @@ const (
 	shownPast  = 5  // more would push the present off the screen
 	leastImage = 16 // the width to which an image is cut at most
 	noteLines  = 2
-	gap        = "  "
 )
 
 // ShowsTable reports whether a list of tasks is for a person who has not configured a format.
@@ -66,35 +64,15 @@ func (v View) page(screen statuspage.Screen) statuspage.Page {
 	return p
 }
 
-// column has a heading, and a cell for each task.
-type column []string
-
-func newColumn(heading string, tasks []lifecycle.Task, cell func(lifecycle.Task) string) column {
-	c := column{heading}
+func newColumn(heading string, tasks []lifecycle.Task, cell func(lifecycle.Task) string) output.Column {
+	c := output.Column{heading}
 	for _, t := range tasks {
 		c = append(c, output.Printable(cell(t)))
 	}
 	return c
 }
 
-func (c column) width() (width int) {
-	for _, cell := range c {
-		width = max(width, runewidth.StringWidth(cell))
-	}
-	return width
-}
-
-// start returns the cells of a row, each with its gap.
-func start(columns []column, row int) (line string) {
-	for _, c := range columns {
-		if c != nil {
-			line += runewidth.FillRight(c[row], c.width()) + gap
-		}
-	}
-	return line
-}
-
-func (v View) nodeColumn(tasks []lifecycle.Task) column {
+func (v View) nodeColumn(tasks []lifecycle.Task) output.Column {
 	if len(v.nodes) <= 1 {
 		return nil
 	}
@@ -107,35 +85,35 @@ func shortID(t lifecycle.Task) string { return output.ShortID(t.ID) }
 func (v View) addTasks(p *statuspage.Page, tasks []lifecycle.Task) {
 	ids, images := newColumn("ID", tasks, shortID), newColumn("IMAGE", tasks, image)
 	names, nodes, states := newColumn("NAME", tasks, v.slot), v.nodeColumn(tasks), newColumn("STATE", tasks, v.stateAndAge)
-	widestPort := column{"PORTS"}
+	widestPort := output.Column{"PORTS"}
 	for _, t := range tasks {
 		for _, port := range portsOf(t) {
 			widestPort = append(widestPort, port+",")
 		}
 	}
 	roomForImage := func() int {
-		return p.Width - runewidth.StringWidth(start([]column{ids, names, nodes, states}, 0)+gap) - widestPort.width()
+		return p.Width - runewidth.StringWidth(output.Cells([]output.Column{ids, names, nodes, states}, 0)+output.Gap) - widestPort.Width()
 	}
 	if p.Width > 0 {
-		if roomForImage() < min(images.width(), leastImage) {
+		if roomForImage() < min(images.Width(), leastImage) {
 			ids = nil
 		}
 		for i, name := range images {
-			images[i] = shorten(name, max(roomForImage(), leastImage))
+			images[i] = output.ShortenImage(name, max(roomForImage(), leastImage))
 		}
 	}
-	columns := []column{ids, names, images, nodes, states}
-	p.Lines = append(p.Lines, start(columns, 0)+widestPort[0])
+	columns := []output.Column{ids, names, images, nodes, states}
+	p.Lines = append(p.Lines, output.Cells(columns, 0)+widestPort[0])
 	for i, t := range tasks {
-		line, ports := start(columns, i+1), strings.Join(portsOf(t), ", ")
-		switch fits := p.Width == 0 || runewidth.StringWidth(line)+widestPort.width() <= p.Width; {
+		line, ports := output.Cells(columns, i+1), strings.Join(portsOf(t), ", ")
+		switch fits := p.Width == 0 || runewidth.StringWidth(line)+widestPort.Width() <= p.Width; {
 		case ports == "":
 			p.Lines = append(p.Lines, strings.TrimRight(line, " "))
 		case fits:
 			p.Add(line, ports)
 		default:
 			p.Lines = append(p.Lines, strings.TrimRight(line, " "))
-			p.Add(gap+"ports: ", ports)
+			p.Add(output.Gap+"ports: ", ports)
 		}
 		addNote(p, t)
 	}
@@ -143,9 +121,9 @@ func (v View) addTasks(p *statuspage.Page, tasks []lifecycle.Task) {
 
 // addEnded adds the table of past tasks.
 func (v View) addEnded(p *statuspage.Page, tasks []lifecycle.Task) {
-	columns := []column{newColumn("ID", tasks, shortID), newColumn("NAME", tasks, v.slot), v.nodeColumn(tasks), newColumn("STATE", tasks, v.stateAndAge)}
+	columns := []output.Column{newColumn("ID", tasks, shortID), newColumn("NAME", tasks, v.slot), v.nodeColumn(tasks), newColumn("STATE", tasks, v.stateAndAge)}
 	for i, t := range tasks {
-		line := start(columns, i+1)
+		line := output.Cells(columns, i+1)
 		if why := note(t); p.Width == 0 || runewidth.StringWidth(line+why) <= p.Width {
 			p.Lines = append(p.Lines, strings.TrimRight(line+why, " "))
 			continue
@@ -157,7 +135,7 @@ func (v View) addEnded(p *statuspage.Page, tasks []lifecycle.Task) {
 
 func addNote(p *statuspage.Page, t lifecycle.Task) {
 	if why := note(t); why != "" {
-		p.AddAtMost(noteLines, gap, why)
+		p.AddAtMost(noteLines, output.Gap, why)
 	}
 }
 
@@ -191,14 +169,6 @@ func image(t lifecycle.Task) string {
 		return reference.FamiliarString(named)
 	}
 	return name
-}
-
-// shorten cuts the name of an image to a width. It gives up the registry and the path first.
-func shorten(name string, width int) string {
-	if runewidth.StringWidth(name) <= width {
-		return name
-	}
-	return runewidth.Truncate(path.Base(name), width, "...")
 }
 
 // portsOf returns the published ports of a task that may get traffic, such as 8080->80.

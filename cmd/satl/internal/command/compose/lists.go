@@ -11,7 +11,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/docker/cli/cli"
@@ -45,7 +44,7 @@ func newComposeList(docker command.Cli) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		rows, table := []projectRow{}, [][]string{{"NAME", "STATUS", "CONFIG FILES"}}
+		rows, table := []projectRow{}, output.NewTable("NAME", "STATUS", "CONFIG FILES")
 		for _, p := range projects {
 			if !filter.Value().Match("name", p.Name) {
 				continue
@@ -71,7 +70,8 @@ func newComposeList(docker command.Cli) *cobra.Command {
 		case *asJSON:
 			return json.NewEncoder(docker.Out()).Encode(rows)
 		}
-		return printTable(docker.Out(), table)
+		spaced := strings.NewReplacer(",/", ", /").Replace // so that a line can end between two files
+		return table.Print(docker.Out(), output.Rewrite("CONFIG FILES", spaced), output.WrapLast(), output.Below("CONFIG FILES"))
 	}
 	return cmd
 }
@@ -98,7 +98,7 @@ func newComposeImages(docker command.Cli, project inProject) *cobra.Command {
 			return json.NewEncoder(docker.Out()).Encode(images)
 		}
 		const none, unknown = "<none>", "N/A"
-		table := [][]string{{"CONTAINER", "REPOSITORY", "TAG", "PLATFORM", "IMAGE ID", "SIZE", "CREATED"}}
+		table := output.NewTable("CONTAINER", "REPOSITORY", "TAG", "PLATFORM", "IMAGE ID", "SIZE", "CREATED")
 		for _, i := range images {
 			size, created := unknown, unknown
 			if i.ID != "" {
@@ -111,7 +111,7 @@ func newComposeImages(docker command.Cli, project inProject) *cobra.Command {
 				i.ContainerName, cmp.Or(i.Repository, none), cmp.Or(i.Tag, none), cmp.Or(i.Platform, unknown), cmp.Or(output.ShortID(id(i)), unknown), size, created,
 			})
 		}
-		return printTable(docker.Out(), table)
+		return table.Print(docker.Out(), output.Drop("PLATFORM"), output.Drop("CREATED"), output.CutImage("REPOSITORY"), output.Drop("SIZE"), output.Drop("IMAGE ID"))
 	})
 	return cmd
 }
@@ -125,7 +125,7 @@ func newComposeTop(docker command.Cli, project inProject) *cobra.Command {
 			return err
 		}
 		table, err := selected.Top(cmd.Context())
-		return errors.Join(printTable(docker.Out(), table), err)
+		return errors.Join(output.Table(table).Print(docker.Out(), output.WrapLast(), output.Drop("C"), output.Drop("TTY"), output.Drop("STIME"), output.Drop("PPID"), output.Below("CMD")), err)
 	})
 	return cmd
 }
@@ -160,14 +160,6 @@ func jsonFlag(cmd *cobra.Command, shorthand, usual string) (asJSON *bool) {
 		return nil
 	})
 	return asJSON
-}
-
-func printTable(out io.Writer, rows [][]string) error {
-	table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
-	for _, cells := range rows {
-		output.PrintCells(table, cells...)
-	}
-	return table.Flush()
 }
 
 // printDistinct prints a line for each item, except for empty and repeated lines.

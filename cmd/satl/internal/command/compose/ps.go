@@ -102,7 +102,8 @@ func (ps *composePS) showTable(ctx context.Context, source *compose.Source, sele
 	}
 	if len(services) == 0 && !source.HasFile() {
 		output.PrintLine(ps.docker.Err(), "There is no Compose file here, and no project %s is deployed.", source.Name)
-		output.PrintLine(ps.docker.Err(), "Go to the directory of a project, or name it with -p. 'satl compose ls' lists them.")
+		output.PrintLine(ps.docker.Err(), "Go to the directory of a project, or name it with -p.")
+		output.PrintLine(ps.docker.Err(), "'satl compose ls' lists the deployed projects.")
 		return nil
 	}
 	view, err := taskview.Read(ctx, ps.docker.Client(), services, deploy.Key)

@@ -23,6 +23,7 @@ import (
 	"satld/cmd/satl/internal/cmdtree"
 	"satld/cmd/satl/internal/command/health"
 	"satld/cmd/satl/internal/deploy"
+	"satld/cmd/satl/internal/exit"
 )
 
 // effect is what a command does to the services that it names.
@@ -103,7 +104,9 @@ func AcceptShortNames(root *cobra.Command, docker command.Cli) {
 
 // listServices adds the services of the project in this directory to the error about a name that means nothing.
 func (a serviceArgs) listServices(cmd *cobra.Command, docker command.Cli, args []string, err error) error {
-	if !errdefs.IsNotFound(err) || a.before != "" || a.effect == removes || len(args) != a.skip+1 {
+	isAboutName := errdefs.IsNotFound(err) && a.before == "" && a.effect != removes && len(args) == a.skip+1
+	mayBeAboutName := exit.ErrorText(err) != "" && docker.Err().IsTerminal() // some commands keep only the text of the cause
+	if !isAboutName && !mayBeAboutName {
 		return err
 	}
 	source := projectHere()
@@ -111,10 +114,27 @@ func (a serviceArgs) listServices(cmd *cobra.Command, docker command.Cli, args [
 		return err
 	}
 	known := readNames(cmd.Context(), docker, source.Name)
-	if len(known.short) == 0 || known.isExact(args[a.skip], a.stacks) {
+	if len(known.short) == 0 {
+		return err
+	}
+	if isAboutName && known.isExact(args[a.skip], a.stacks) || !isAboutName && !a.hasWrongName(cmd, docker, args, known) {
 		return err
 	}
 	return fmt.Errorf("%w\nProject %s has these services: %s", err, source.Name, strings.Join(slices.Sorted(maps.Keys(known.short)), ", "))
+}
+
+// hasWrongName reports whether a name among the arguments means nothing to the command, not even as an ID.
+func (a serviceArgs) hasWrongName(cmd *cobra.Command, docker command.Cli, args []string, known *deployedNames) bool {
+	for i, arg := range args {
+		end := strings.LastIndex(arg, a.before)
+		if !a.isName(i) || end < 0 || known.isExact(arg[:end], a.stacks) || a.hasOther != nil && a.hasOther(cmd, docker, arg) {
+			continue
+		}
+		if _, _, err := docker.Client().ServiceInspectWithRaw(cmd.Context(), arg[:end], swarm.ServiceInspectOptions{}); errdefs.IsNotFound(err) {
+			return true
+		}
+	}
+	return false
 }
 
 func (a serviceArgs) isName(position int) bool {

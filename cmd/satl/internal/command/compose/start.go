@@ -125,17 +125,19 @@ func newComposeRestart(docker command.Cli, project inProject) *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("detach", "timeout")
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
 		ctx := cmd.Context()
-		replicas, err := activeReplicas(ctx, source, args)
+		services, err := deployedServices(ctx, docker, source.Name, args) // first, or a wrong name would be blamed on the file
 		if err != nil {
-			output.PrintLine(docker.Err(), "WARNING: the file is not used: %s", err.Error())
+			return err
+		}
+		replicas, fileErr := activeReplicas(ctx, source, args)
+		if fileErr != nil {
+			output.PrintLine(docker.Err(), "WARNING: the file is not used: %s", fileErr.Error())
 		}
 		inactive := func(s swarm.Service) bool {
 			_, active := replicas[deploy.Key(s.Spec)]
 			return replicas != nil && !active
 		}
-		services, err := deployedServices(ctx, docker, source.Name, args)
 		switch {
-		case err != nil:
 		case len(args) == 0:
 			services, err = withoutRuns(ctx, docker, slices.DeleteFunc(services, inactive))
 		case !*noDeps:

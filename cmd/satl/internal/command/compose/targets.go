@@ -95,15 +95,18 @@ func (named targets) hasWhole(key string) bool {
 
 // singleReplicas returns, for each replica that is named without its whole service, the tasks with a container, newest first.
 func (named targets) singleReplicas(ctx context.Context, p lifecycle.Project) (replicas [][]lifecycle.Task, _ error) {
+	if !slices.ContainsFunc(named, func(t target) bool { return !named.hasWhole(t.key) }) {
+		return nil, nil
+	}
+	all, err := p.Tasks(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for i, t := range named {
 		if named.hasWhole(t.key) || slices.Contains(named[:i], t) {
 			continue
 		}
-		tasks, err := p.Tasks(ctx)
-		if err != nil {
-			return nil, err
-		}
-		tasks = slices.DeleteFunc(tasks, func(task lifecycle.Task) bool { return !t.has(task) || task.ContainerID() == "" })
+		tasks := slices.DeleteFunc(slices.Clone(all), func(task lifecycle.Task) bool { return !t.has(task) || task.ContainerID() == "" })
 		if len(tasks) == 0 {
 			return nil, fmt.Errorf("project %s has no container of %s: see 'satl compose ps'", p.Name, t)
 		}

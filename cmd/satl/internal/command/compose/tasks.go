@@ -69,7 +69,7 @@ func newComposeLogs(docker command.Cli, project inProject, file *pflag.Flag) *co
 		}
 		var marked *taskview.Logs
 		if !*raw && taskview.ShowsLogs(docker) {
-			if marked, err = taskview.NewLogs(cmd, docker, services, deploy.Key); err != nil {
+			if marked, err = taskview.NewLogs(cmd, docker, services, deploy.Key, named.has); err != nil {
 				return err
 			}
 		}
@@ -85,7 +85,11 @@ func newComposeLogs(docker command.Cli, project inProject, file *pflag.Flag) *co
 			}
 			return cmdtree.RunOther(cmd, logs, []string{id}, append(flags, more...)...)
 		}
+		isMarked := func(s swarm.Service) bool { return marked != nil && !s.Spec.TaskTemplate.ContainerSpec.TTY }
 		for _, tasks := range single {
+			if isMarked(tasks[0].Service) {
+				continue
+			}
 			group.Go(func() error {
 				for _, t := range slices.Backward(tasks[1:]) {
 					if err := show(t.Service, t.ID, "follow=false"); err != nil {
@@ -96,17 +100,14 @@ func newComposeLogs(docker command.Cli, project inProject, file *pflag.Flag) *co
 			})
 		}
 		for _, s := range services {
-			if !named.hasWhole(deploy.Key(s.Spec)) {
-				continue
-			}
 			if driver := s.Spec.TaskTemplate.LogDriver; len(args) == 0 && driver != nil && driver.Name == "none" {
 				continue
 			}
-			if marked != nil && !s.Spec.TaskTemplate.ContainerSpec.TTY {
+			if isMarked(s) {
 				group.Go(func() error { return marked.Copy(ctx, s) })
-				continue
+			} else if named.hasWhole(deploy.Key(s.Spec)) {
+				group.Go(func() error { return show(s, s.ID) })
 			}
-			group.Go(func() error { return show(s, s.ID) })
 		}
 		return group.Wait()
 	})

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -125,26 +124,27 @@ func printExplanation(out, errs io.Writer, e satl.Explanation) error {
 	for _, warning := range e.Warnings {
 		output.PrintLine(errs, "WARNING: %s", warning)
 	}
-	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
-	line := func(what, format string, args ...any) { fmt.Fprintf(w, what+"\t"+format+"\n", args...) }
+	var settings output.Table
+	line := func(what, format string, args ...any) { settings.Add(what, fmt.Sprintf(format, args...)) }
 	if e.Probe == nil || e.Bounds == nil {
-		fmt.Fprintln(out, "No probe: a task gets traffic as soon as its process runs, until the process exits.")
+		output.PrintWrapped(out, "No probe: ", "a task gets traffic as soon as its process runs, until the process exits.")
 	} else {
 		explainProbes(line, e)
 	}
 	explainLabels(line, e)
-	if err := w.Flush(); err != nil {
+	if err := settings.Print(out, output.WrapLast()); err != nil {
 		return err
 	}
 	if len(e.Table) < 2 {
 		return nil
 	}
 	fmt.Fprintln(out)
-	fmt.Fprintln(w, "SETTINGS\tINTERVAL\tTIMEOUT\tRETRIES\tSUSTAINED FAILURE NEEDED\tWORST CASE OUT OF THE POOL")
+	const worstCase = "WORST CASE OUT OF THE POOL"
+	table := output.NewTable("SETTINGS", "INTERVAL", "TIMEOUT", "RETRIES", "SUSTAINED FAILURE NEEDED", worstCase)
 	for _, r := range e.Table {
-		fmt.Fprintf(w, "%s\t%v\t%v\t%d\t%v\t%s\n", r.Setting, r.Interval, r.Timeout, r.Retries, r.Sustained, r.Text)
+		table.Add(r.Setting, r.Interval.String(), r.Timeout.String(), fmt.Sprint(r.Retries), r.Sustained.String(), r.Text)
 	}
-	if err := w.Flush(); err != nil {
+	if err := table.Print(out, output.Below(worstCase), output.Below("SUSTAINED FAILURE NEEDED")); err != nil {
 		return err
 	}
 	fmt.Fprintln(out, "\nMore retries tolerate slow tasks; a shorter interval detects dead ones sooner.")

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -127,21 +126,27 @@ func watchHealth(ctx context.Context, docker command.Cli, fetch func(context.Con
 	}
 }
 
+// narrowHealth keeps the reasons, and gives up the details of the probes.
+var narrowHealth = []output.Narrowing{
+	output.ReasonsBelow("SERVING"), output.ReasonsBelow("LAST PROBE"), output.Drop("TASK"), output.Drop("NEXT"), output.Drop("STREAK"),
+	output.Below("LAST PROBE"), output.Below("NODE"), output.Below("STATE"),
+}
+
 // printHealth prints the table of a service's tasks, its problem and its last failure.
 func printHealth(out io.Writer, s statuspage.Screen, h satl.Health, noTrunc bool, now time.Time) error {
-	fmt.Fprintf(out, "%s: %d of %s serving", output.Printable(h.Name), min(h.Serving, h.Desired), output.Plural(int(h.Desired), "task"))
+	top := statuspage.Page{Screen: s}
+	summary := fmt.Sprintf("%s: %d of %s serving", h.Name, min(h.Serving, h.Desired), output.Plural(int(h.Desired), "task"))
 	if h.FailingOpen {
-		fmt.Fprint(out, ", failing open: no task is healthy, so all running tasks get traffic")
+		summary += ", failing open: no task is healthy, so all running tasks get traffic"
 	}
-	fmt.Fprintln(out)
+	top.Add("", summary)
 	if h.Budget.Text != "" {
-		output.PrintLine(out, "restarts: %s", h.Budget.Text)
+		top.Add("restarts: ", h.Budget.Text)
 	}
 	if !h.Probed {
-		fmt.Fprintln(out, "no probe: a task serves as soon as it runs")
+		top.Add("no probe: ", "a task serves as soon as it runs")
 	}
-	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(w, "TASK\tNAME\tNODE\tSTATE\tHEALTH\tSTREAK\tLAST PROBE\tNEXT\tSERVING")
+	table := output.NewTable("TASK", "NAME", "NODE", "STATE", "HEALTH", "STREAK", "LAST PROBE", "NEXT", "SERVING")
 	for _, t := range h.Tasks {
 		id, serving := output.ShortID(t.ID), "yes"
 		if noTrunc {
@@ -156,20 +161,25 @@ func printHealth(out io.Writer, s statuspage.Screen, h satl.Health, noTrunc bool
 		if t.Canary {
 			name += " (canary)"
 		}
-		output.PrintCells(w, id, name, cmp.Or(t.Node, "-"), t.State+" "+output.Brief(now.Sub(t.Since)),
+		table.Add(id, name, cmp.Or(t.Node, "-"), t.State+" "+output.Brief(now.Sub(t.Since)),
 			verdict(t), streak(t), output.Clip(lastProbe(t, now), 40, noTrunc), nextProbe(t, now), serving)
 		if r := t.Readiness; r != nil {
 			r.Why = t.Why
-			output.PrintCells(w, "", "  readiness", "", "", verdict(*r), streak(*r), output.Clip(lastProbe(*r, now), 40, noTrunc), nextProbe(*r, now), "")
+			table.Add("", "  readiness", "", "", verdict(*r), streak(*r), output.Clip(lastProbe(*r, now), 40, noTrunc), nextProbe(*r, now), "")
 		}
 	}
-	if err := w.Flush(); err != nil {
-		return err
+	width := s.Width
+	if noTrunc {
+		width = 0
 	}
+	top.Lines = append(top.Lines, strings.TrimSuffix(table.Text(width, narrowHealth...), "\n"))
 	for _, t := range h.Tasks {
 		if t.Flapping != "" {
-			output.PrintLine(out, "%s: %s", t.Name, t.Flapping)
+			top.Add("", t.Name+": "+t.Flapping)
 		}
+	}
+	if _, err := fmt.Fprint(out, top); err != nil {
+		return err
 	}
 	d, p := h.Diagnosis, statuspage.Page{Screen: s} // an older daemon sends no diagnosis
 	if d.Problem != nil {

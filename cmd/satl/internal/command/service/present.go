@@ -12,6 +12,7 @@ import (
 
 	"satld/cmd/satl/internal/cmdtree"
 	"satld/cmd/satl/internal/deployment"
+	"satld/cmd/satl/internal/lifecycle"
 	"satld/cmd/satl/internal/taskview"
 )
 
@@ -63,7 +64,7 @@ func showPresentFirst(root *cobra.Command, docker command.Cli) {
 		if err != nil || services[0].Spec.TaskTemplate.ContainerSpec.TTY {
 			return theirs(cmd, args)
 		}
-		marked, err := taskview.NewLogs(cmd, docker, services, taskview.FullName)
+		marked, err := taskview.NewLogs(cmd, docker, services, taskview.FullName, func(lifecycle.Task) bool { return true })
 		if err != nil {
 			return err
 		}

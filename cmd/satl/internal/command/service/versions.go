@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/docker/cli/cli"
@@ -70,9 +69,9 @@ func shortDigest(image string) string {
 	return name + "@" + digest[:12]
 }
 
-// revisionRows prints the revisions, newest first.
-func revisionRows(w io.Writer, v satl.Versions, now time.Time) {
-	fmt.Fprintln(w, "REVISION\tCREATED\tSTATE\tOUTCOME\tRUNNING\tIMAGE\tCHANGES")
+// revisionTable lists the revisions, newest first.
+func revisionTable(v satl.Versions, now time.Time) output.Table {
+	table := output.NewTable("REVISION", "CREATED", "STATE", "OUTCOME", "RUNNING", "IMAGE", "CHANGES")
 	for _, r := range slices.Backward(v.Revisions) {
 		created, state := "-", "-"
 		if !r.CreatedAt.IsZero() {
@@ -86,13 +85,14 @@ func revisionRows(w io.Writer, v satl.Versions, now time.Time) {
 		case r.Stable:
 			state = "stable"
 		}
-		output.PrintCells(w, fmt.Sprint(r.Number), created, state, string(r.Outcome), fmt.Sprint(r.Running), shortDigest(r.Image), cmp.Or(strings.Join(r.Changes, ", "), "-"))
+		table.Add(fmt.Sprint(r.Number), created, state, string(r.Outcome), fmt.Sprint(r.Running), shortDigest(r.Image), cmp.Or(strings.Join(r.Changes, ", "), "-"))
 	}
+	return table
 }
 
-// versionRows prints what a daemon without revisions knows.
-func versionRows(w io.Writer, v satl.Versions) {
-	fmt.Fprintln(w, "VERSION\tIMAGE\tSTATE\tRUNNING\tFAILED\tUPDATE")
+// versionTable lists what a daemon without revisions knows.
+func versionTable(v satl.Versions) output.Table {
+	table := output.NewTable("VERSION", "IMAGE", "STATE", "RUNNING", "FAILED", "UPDATE")
 	for _, version := range v.Versions {
 		update := ""
 		if u := version.Update; u != nil && u.State != "" {
@@ -102,23 +102,23 @@ func versionRows(w io.Writer, v satl.Versions) {
 		if version.Failed {
 			failed = output.Plural(len(version.Reports), "task")
 		}
-		output.PrintCells(w, fmt.Sprint(version.Version), shortDigest(version.Image), version.State, fmt.Sprint(version.Running), failed, update)
+		table.Add(fmt.Sprint(version.Version), shortDigest(version.Image), version.State, fmt.Sprint(version.Running), failed, update)
 	}
+	return table
 }
 
 func printVersions(out io.Writer, v satl.Versions, full bool, now time.Time) error {
-	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
+	table := versionTable(v)
 	if len(v.Revisions) > 0 {
-		revisionRows(w, v, now)
-	} else {
-		versionRows(w, v)
+		table = revisionTable(v, now)
 	}
-	if err := w.Flush(); err != nil {
+	if err := table.Print(out, output.WrapLast(), output.Below("CHANGES"), output.Below("UPDATE"), output.Below("IMAGE"), output.Drop("CREATED")); err != nil {
 		return err
 	}
 	for _, r := range slices.Backward(v.Revisions) {
 		if r.Reason != "" {
-			output.PrintLine(out, "\nrevision %s: %s", fmt.Sprint(r.Number), r.Reason)
+			fmt.Fprintln(out)
+			output.PrintWrapped(out, fmt.Sprintf("revision %d: ", r.Number), r.Reason)
 		}
 	}
 	for _, version := range v.Versions {
@@ -143,7 +143,7 @@ func printVersions(out io.Writer, v satl.Versions, full bool, now time.Time) err
 			}
 			fmt.Fprintln(out)
 			if record.Detail != "" {
-				fmt.Fprintln(out, "  "+output.Printable(record.Detail))
+				output.PrintWrapped(out, "  ", record.Detail)
 			}
 			if full {
 				indented, err := json.MarshalIndent(r.Record, "  ", "  ")

@@ -8,7 +8,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/docker/cli/cli/command"
@@ -51,8 +50,7 @@ func NewVersions(docker command.Cli) *cobra.Command {
 }
 
 func printReleases(out io.Writer, stack string, releases []satl.Release, now time.Time) error {
-	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(w, "RELEASE\tCREATED\tSTATE\tOUTCOME\tCHANGES")
+	table := output.NewTable("RELEASE", "CREATED", "STATE", "OUTCOME", "CHANGES")
 	for _, r := range releases {
 		created, state := "-", "-"
 		if !r.CreatedAt.IsZero() {
@@ -63,14 +61,15 @@ func printReleases(out io.Writer, stack string, releases []satl.Release, now tim
 		} else if r.Target {
 			state = "rollback target"
 		}
-		output.PrintCells(w, fmt.Sprint(r.Number), created, state, string(r.Outcome), releaseChanges(stack, r))
+		table.Add(fmt.Sprint(r.Number), created, state, string(r.Outcome), releaseChanges(stack, r))
 	}
-	if err := w.Flush(); err != nil {
+	if err := table.Print(out, output.WrapLast(), output.Below("CHANGES"), output.Drop("CREATED")); err != nil {
 		return err
 	}
 	for _, r := range releases {
 		if r.Reason != "" {
-			output.PrintLine(out, "\nrelease %s: %s", fmt.Sprint(r.Number), r.Reason)
+			fmt.Fprintln(out)
+			output.PrintWrapped(out, fmt.Sprintf("release %d: ", r.Number), r.Reason)
 		}
 	}
 	return nil

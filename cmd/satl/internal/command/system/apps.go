@@ -3,9 +3,7 @@
 package system
 
 import (
-	"fmt"
 	"net/http"
-	"text/tabwriter"
 	"time"
 
 	"github.com/docker/cli/cli"
@@ -45,12 +43,11 @@ func newApps(docker command.Cli) *cobra.Command {
 		case *format != "":
 			return output.PrintFormatted(docker.Out(), *format, apps)
 		}
-		w := tabwriter.NewWriter(docker.Out(), 0, 0, 3, ' ', 0)
-		fmt.Fprintln(w, "NAME\tHEALTHY\tGATED\tCHECKED\tWHY")
+		table := output.NewTable("NAME", "HEALTHY", "GATED", "CHECKED", "WHY")
 		for _, a := range apps {
-			output.PrintCells(w, a.Name, yesNo(a.Healthy), yesNo(a.Gated), checked(a, time.Now()), output.Printable(a.Rule))
+			table.Add(a.Name, yesNo(a.Healthy), yesNo(a.Gated), checked(a, time.Now()), output.Printable(a.Rule))
 		}
-		return w.Flush()
+		return table.Print(docker.Out(), output.WrapLast(), output.Below("WHY"), output.Drop("CHECKED"))
 	}
 	return cmd
 }

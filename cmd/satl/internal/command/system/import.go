@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"text/tabwriter"
 
 	"github.com/docker/cli/cli"
 	"github.com/docker/cli/cli/command"
@@ -199,10 +198,9 @@ func printSteps(out io.Writer, steps []importer.Step) error {
 	if len(steps) == 0 {
 		return errors.New("the source has nothing to import")
 	}
-	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(w, "KIND\tNAME\tACTION")
+	table := output.NewTable("KIND", "NAME", "ACTION")
 	for _, s := range steps {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", s.Kind, output.Printable(s.Name), s.Action)
+		table.Add(string(s.Kind), output.Printable(s.Name), string(s.Action))
 	}
-	return w.Flush()
+	return table.Print(out, output.WrapLast(), output.Below("ACTION"))
 }

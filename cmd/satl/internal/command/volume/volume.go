@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -29,6 +30,7 @@ import (
 	"satld/cmd/satl/internal/cmdtree"
 	"satld/cmd/satl/internal/labelflag"
 	"satld/cmd/satl/internal/output"
+	"satld/internal/host/display"
 	"satld/internal/model/diskspace"
 )
 
@@ -152,7 +154,10 @@ A worker only knows its own volumes: use a manager to see all.`,
 		} else if *quiet {
 			*format = "{{.Name}}"
 		}
-		if err := output.PrintRows(docker.Out(), *format, volumeTable, volumeHeader, rows); err != nil || *format != "" {
+		if *format != "" {
+			return output.PrintRows(docker.Out(), *format, volumeTable, volumeHeader, rows)
+		}
+		if err := printVolumes(docker.Out(), rows, *noTrunc); err != nil {
 			return err
 		}
 		for _, v := range volumes {
@@ -170,6 +175,21 @@ A worker only knows its own volumes: use a manager to see all.`,
 		return nil
 	}
 	return cmd
+}
+
+// printVolumes prints the usual table, which fits a terminal unless noTrunc is set.
+func printVolumes(out io.Writer, rows []formatter.SubContext, noTrunc bool) error {
+	var whole strings.Builder
+	if err := output.PrintRows(&whole, "", volumeTable, volumeHeader, rows); err != nil {
+		return err
+	}
+	text := whole.String()
+	if !noTrunc {
+		text = output.FitAligned(text, display.Of(out).Width(), output.Below("LAST SNAPSHOT"), output.Drop("SNAPSHOTS"), output.WrapLast(),
+			output.Below("USERS"), output.Below("STATUS"), output.Below("NODE"), output.Below("SIZE"))
+	}
+	_, err := io.WriteString(out, text)
+	return err
 }
 
 // listClusterVolumes prints what `docker volume ls --cluster` does.
