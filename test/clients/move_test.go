@@ -79,7 +79,7 @@ func TestComposeMove(t *testing.T) {
 		t.Errorf("the import does not name the volume that it leaves:\n%s", out)
 	}
 	w.run(`sed -i 's,- /sessions,- sessions:/sessions,' compose.yaml; echo '  sessions:' >>compose.yaml`)
-	w.follow("Keep an unnamed volume")
+	w.follow("Keep an anonymous volume")
 	w.follow("Start on satld")
 	w.expect("satl"+show, ".gone link page"+owners+"old old old")
 	w.expect("docker ps -aq", "")

@@ -65,7 +65,7 @@ func TestDocsListTheLabels(t *testing.T) {
 			{jobrun.LabelTimeout, "30m", "[stops a run](jobs.md#what-ends-a-run) of a job after this time; unset: no limit"},
 			{orchestrator.LabelOverdue, "6h", "a job that runs for longer is [a problem](health/status.md#deadlines), but is not stopped; unset: `1h`"},
 			{taskopts.LabelIgnored, "mac_address", "a deploy sets it, to list the [keys without effect](compose-keys.md#keys-without-effect)"},
-			{replica.Label, "c47a09e1b2d3", "`satl compose` sets it, to identify a replica and its [unnamed volumes](compose.md#unnamed-volumes)"},
+			{replica.Label, "c47a09e1b2d3", "`satl compose` sets it, to identify a replica and its [anonymous volumes](compose.md#anonymous-volumes)"},
 			{volumeapi.LabelShared, "true", "replicas run on one node and share their volumes; `satl compose` [sets it](compose-keys.md#keys-with-a-difference)"},
 			{swarmspec.LabelBindPlacement, "any", "lets tasks leave the node that has their [bind-mounted directories](volumes.md#bind-mounts)"},
 			{orchestrator.LabelRebalance, "true", "[moves tasks](scheduling.md#moving-tasks-back-to-a-node) to nodes that have fewer of the service's tasks"},
