@@ -86,8 +86,9 @@ func (l plainLog) Format(e *logrus.Entry) ([]byte, error) {
 	if len(e.Data) > 0 {
 		return new(logrus.TextFormatter).Format(e)
 	}
-	label := l.stderr.Paint(display.Warning, strings.ToUpper(e.Level.String())+":")
-	return fmt.Appendf(nil, "%s %s\n", label, escape.Text(e.Message)), nil
+	label := strings.ToUpper(e.Level.String()) + ":"
+	text := l.stderr.Fold(label + " " + escape.Text(e.Message))
+	return []byte(l.stderr.Paint(display.Warning, label) + strings.TrimPrefix(text, label) + "\n"), nil
 }
 
 // setDockerVersion sets what `satl version` prints about the client.

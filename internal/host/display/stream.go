@@ -123,5 +123,9 @@ func (s Stream) Warn(text string) { fmt.Fprint(s, s.Warning(text)) }
 // Fail prints the error that ends a command. Its first line stands out. The caller escapes the text.
 func (s Stream) Fail(text string) {
 	first, _, _ := strings.Cut(text, "\n")
-	fmt.Fprintln(s, s.Paint(Bad, first)+text[len(first):])
+	fmt.Fprintln(s, s.Paint(Bad, s.Fold(first))+s.Fold(text[len(first):]))
 }
+
+// Fold breaks the lines of a text that are too long for a terminal between their words. Indented lines stay whole,
+// because they are there to be copied. The caller escapes the text.
+func (s Stream) Fold(text string) string { return fold(text, s.Width()) }

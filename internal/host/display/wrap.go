@@ -49,7 +49,17 @@ func WrapAdvice(label, advice string, width int) (lines []string) {
 	return lines
 }
 
-var pasteable = regexp.MustCompile("`(satld?|chown) [^`]*`\\S*")
+func fold(text string, width int) string {
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		if width > 0 && ansi.StringWidth(line) > width && !strings.HasPrefix(line, " ") {
+			lines[i] = strings.Join(Wrap("", line, width, 0), "\n")
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+var pasteable = regexp.MustCompile("(`(satld?|chown|cd|mv) [^`]*`|'satld? [^']*')\\S*")
 
 // outsideCommands moves the end of the first line of text out of a command, which could not be pasted with a line
 // break. The terminal wraps a command that is longer than a line.

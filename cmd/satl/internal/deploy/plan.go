@@ -41,7 +41,7 @@ type Daemon struct {
 }
 
 func (d Daemon) say(format string, args ...any) {
-	fmt.Fprintln(d.Out, escape.Line(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(d.Out, display.Of(d.Out).Fold(escape.Line(fmt.Sprintf(format, args...))))
 }
 
 func (d Daemon) warn(format string, args ...any) {
