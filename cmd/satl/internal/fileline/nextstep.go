@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/agext/levenshtein"
 	"github.com/distribution/reference"
 
+	"satld/cmd/satl/internal/typo"
 	"satld/internal/model/reason"
 	"satld/internal/model/remedy"
 )
@@ -113,18 +113,11 @@ func (f *Files) declared(section string) (names []string) {
 }
 
 // didYouMean returns a question for the name that is nearest to a misspelled one, with a space after it, or "".
-func didYouMean(name string, known []string) (question string) {
-	limit := min(maxTypos, len(name)/2)
-	for _, other := range known {
-		distance := levenshtein.Distance(name, other, nil)
-		if distance == 2 && slices.Equal(slices.Sorted(slices.Values([]byte(name))), slices.Sorted(slices.Values([]byte(other)))) {
-			distance = 1 // two letters are swapped
-		}
-		if distance <= limit {
-			question, limit = "Did you mean "+other+"? ", distance-1
-		}
+func didYouMean(name string, known []string) string {
+	if nearest := typo.Nearest(name, known); nearest != "" {
+		return "Did you mean " + nearest + "? "
 	}
-	return question
+	return ""
 }
 
 func (f *Files) declare(section, name string, lines ...string) string {
