@@ -86,6 +86,9 @@ func stepText(step *satl.Step, d *satl.Diagnosis) string {
 	if d.Stack != "" {
 		who = strings.TrimPrefix(who, d.Stack+"_")
 	}
+	if d.Job {
+		who = strings.TrimSuffix(who, ".0") // a job counts its slots from 0, and mostly has one
+	}
 	if step.Tasks > 1 || who == "" {
 		who = output.Plural(step.Tasks, "task")
 	}
