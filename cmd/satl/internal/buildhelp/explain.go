@@ -79,7 +79,9 @@ func (b Build) helpWith(ctx context.Context, kind reason.BuildFailure, name, tex
 			return help{step: "Write it as in: " + example}
 		}
 	case reason.RunExits:
-		return runExits(name)
+		h := runExits(name)
+		h.step = b.copiedTooLate(at) + h.step
+		return h
 	case reason.RunNoProgram:
 		return noProgram(name)
 	case reason.RunNoUser:
