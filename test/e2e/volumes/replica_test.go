@@ -69,7 +69,7 @@ func TestReplicaKeepsItsData(t *testing.T) {
 	s.run("start", "")
 	s.expect("db", readRows, "renewed")
 
-	s.run("down", "")
+	s.run("down", "the next deploy of service shop_db starts without its files in /data")
 	s.run("up", "")
 	s.expect("db", "ls /data; "+writeRows, "")
 	s.run("down -v", "Removing volume")

@@ -71,6 +71,26 @@ func (r Removed) ownsUnnamed(v satl.Volume) bool {
 	return id != "" && slices.ContainsFunc(r.WithVolumes, func(s swarm.Service) bool { return replica.In(s.Spec.Labels) == id })
 }
 
+// WarnOfLeftData names the unnamed volumes in which removed services have left data. Their next deploy gets new ones.
+func (d Daemon) WarnOfLeftData(ctx context.Context, removed []swarm.Service) {
+	if !slices.ContainsFunc(removed, func(s swarm.Service) bool { return replica.In(s.Spec.Labels) != "" }) {
+		return
+	}
+	var volumes []satl.Volume
+	if err := d.Call(ctx, http.MethodGet, "/volumes", nil, &volumes); err != nil {
+		d.warn("cannot check for data in unnamed volumes: %v", err)
+		return
+	}
+	for _, s := range removed {
+		for _, v := range volumes {
+			if (Removed{WithVolumes: []swarm.Service{s}}).ownsUnnamed(v) {
+				d.warn("the next deploy of service %s starts without its files in %s, because they are in an unnamed volume. To keep them, "+
+					"mount a named volume there, and first fill it with `satl volume clone %s NAME`", s.Spec.Name, replica.ClaimIn(v.Labels).Target, v.Name)
+			}
+		}
+	}
+}
+
 // RemoveVolumes deletes the volumes that a removed stack has created and that its file declares, and the unnamed ones of
 // its replicas, on all nodes.
 func (d Daemon) RemoveVolumes(ctx context.Context, stack string, declared map[string]composetypes.VolumeConfig, removed Removed) error {

@@ -64,6 +64,9 @@ func (d *composeDown) run(cmd *cobra.Command, source *compose.Source, names []st
 	if err == nil {
 		err = d.removeRest(cmd, source.Name, len(removed) > 0)
 	}
+	if err == nil && !d.volumes {
+		selected.Daemon.WarnOfLeftData(ctx, removed)
+	}
 	if err != nil || !d.volumes {
 		return cmp.Or(context.Cause(ctx), err)
 	}
