@@ -187,6 +187,7 @@ func admitHealth(spec *swarm.ServiceSpec, images Images) (Result, error) {
 	}
 	a.Warnings = append(a.Warnings, missingParamWarnings(c.Image, image.Labels, c.Labels, nil)...)
 	a.Warnings = append(a.Warnings, anonymousVolumeWarnings(spec, image.Volumes)...)
+	a.Warnings = append(a.Warnings, imageConfigWarnings(spec, image)...)
 	a.Warnings = append(a.Warnings, specWarnings(spec, probe)...)
 	return a, nil
 }

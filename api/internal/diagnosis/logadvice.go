@@ -20,6 +20,7 @@ var (
 		`ClassNotFoundException|NoClassDefFoundError|loading shared librar|cannot open shared object|shared object \S+ not found|` +
 		`command not found|executable file not found|sh: (?:(?:line )?\d+: )?(?:exec: )?(?:line \d+: )?\S+: not found`)
 	badSyntax    = regexp.MustCompile(`(?i)\b(?:syntax|indentation|parse|name|reference) ?error|unknown directive`)
+	badUsage     = regexp.MustCompile(`(?i)(?:unrecognized|unknown|unexpected|invalid) (?:argument|option|flag|command)|no such command`)
 	noSuchFile   = regexp.MustCompile(`(?i)no such file|ENOENT`)
 	readOnly     = regexp.MustCompile(`(?i)read-only file ?system|EROFS|no usable temporary directory`)
 	loginRefused = regexp.MustCompile(`(?i)authentication failed|access denied for user|no password supplied|WRONGPASS|NOAUTH`)
@@ -58,6 +59,7 @@ func (in Input) withLog(p *satl.Problem, e healthcheck.Evidence) *satl.Problem {
 
 // stepForComplaint returns the step for the line of a log that reports its error, or "".
 func (in Input) stepForComplaint(e healthcheck.Evidence) string {
+	c := in.Service.Spec.Task.GetContainer()
 	switch complaint := complaintIn(stderrLast(e.Console)); {
 	case notInstalled.MatchString(complaint):
 		return "Its log says that a module, library or program is missing. " + in.hiddenByMounts() +
@@ -65,6 +67,8 @@ func (in Input) stepForComplaint(e healthcheck.Evidence) string {
 	case loginRefused.MatchString(complaint):
 		return "A server refuses its login. Give it the user and the password that the server has. " +
 			"A database takes its password from the environment only when it starts with an empty volume: later, change it in the database."
+	case badUsage.MatchString(complaint) && len(c.Command) == 0 && len(c.Args) > 0:
+		return "Its program refuses its arguments. Correct the service's command. If the image has an ENTRYPOINT, the command is appended to that, and does not replace it."
 	case readOnly.MatchString(complaint):
 		return in.stepForReadOnly(complaint)
 	}

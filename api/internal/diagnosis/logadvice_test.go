@@ -88,6 +88,7 @@ func TestAdviceFitsTheLog(t *testing.T) {
 		"error: API_KEY is not set":                                                             "API_KEY, which is empty",
 		"error: DB_HOST is missing a port":                                                      other,
 		"[warn] SENTRY_DSN is not set":                                                          other,
+		"gunicorn: error: unrecognized arguments: app:app":                                      "the command is appended to that",
 		"KeyError: 'user_id'":                                                                   other,
 	} {
 		for _, status := range []string{crashed, unhealthy} {
@@ -95,6 +96,7 @@ func TestAdviceFitsTheLog(t *testing.T) {
 			w.Service.Spec.Annotations.Labels = map[string]string{apps.LabelStack: "shop"}
 			c := w.Service.Spec.Task.GetContainer()
 			c.Env, c.ReadOnly = []string{"DB_HOST=localhost", "MODE=fast", "API_KEY="}, true
+			c.Args = []string{"serve"}
 			c.Mounts = []api.Mount{{Type: api.MountTypeBind, Source: "/srv/src", Target: "/app", ReadOnly: true}}
 			w.servers = shop()
 			old, _ := w.failed(status, 3)
