@@ -309,7 +309,8 @@ func (in Input) commandAdvice() string {
 	switch argv := slices.Concat(c.Command, c.Args); {
 	case in.local: // its spec lacks the command
 	case len(argv) == 0:
-		return "It runs its image's CMD, so check that this starts the application: a Dockerfile without one inherits that of its base image. "
+		return "It runs its image's CMD, so check that this starts the application: " +
+			`a Dockerfile without one inherits that of its base image, and an entrypoint script must end with exec "$@". `
 	case slices.Contains(argv, "&&"):
 		return "Its command runs without a shell, so nothing after && is started: put the command in quotes after sh -c. "
 	}

@@ -21,6 +21,9 @@ var (
 		`command not found|executable file not found|sh: (?:(?:line )?\d+: )?(?:exec: )?(?:line \d+: )?\S+: not found`)
 	badSyntax    = regexp.MustCompile(`(?i)\b(?:syntax|indentation|parse|name|reference) ?error|unknown directive`)
 	badUsage     = regexp.MustCompile(`(?i)(?:unrecognized|unknown|unexpected|invalid) (?:argument|option|flag|command)|no such command`)
+	unexpanded   = regexp.MustCompile(`['"]\$\{?[A-Z_]+\}?['"]`)
+	noDatabase   = regexp.MustCompile(`(?i)database "\S+" does not exist|unknown database`)
+	noTable      = regexp.MustCompile(`(?i)relation "\S+" does not exist|no such table|table '\S+' doesn't exist`)
 	noSuchFile   = regexp.MustCompile(`(?i)no such file|ENOENT`)
 	readOnly     = regexp.MustCompile(`(?i)read-only file ?system|EROFS|no usable temporary directory`)
 	loginRefused = regexp.MustCompile(`(?i)authentication failed|access denied for user|no password supplied|WRONGPASS|NOAUTH`)
@@ -39,9 +42,8 @@ func (in Input) withLog(p *satl.Problem, e healthcheck.Evidence) *satl.Problem {
 	if e.Console == nil || p.Kind != satl.Exits && p.Kind != satl.ProbeFails {
 		return p
 	}
-	finders := []func(healthcheck.Evidence) string{in.stepForComplaint, in.stepForName, in.stepForRefusal, in.stepForVariable}
-	if p.Kind == satl.Exits { // a running web server logs a missing file for any wrong URL
-		finders = append(finders, in.stepForFile)
+	finders := []func(healthcheck.Evidence) string{
+		in.stepForComplaint, in.stepForName, in.stepForRefusal, in.stepForVariable, in.stepForFile,
 	}
 	for _, stepFor := range finders {
 		step := stepFor(e)
@@ -69,17 +71,34 @@ func (in Input) stepForComplaint(e healthcheck.Evidence) string {
 			"A database takes its password from the environment only when it starts with an empty volume: later, change it in the database."
 	case badUsage.MatchString(complaint) && len(c.Command) == 0 && len(c.Args) > 0:
 		return "Its program refuses its arguments. Correct the service's command. If the image has an ENTRYPOINT, the command is appended to that, and does not replace it."
+	case unexpanded.MatchString(complaint):
+		return "It gets the name of a variable instead of its value. Only a shell replaces variables, so put its command in quotes after sh -c."
+	case noDatabase.MatchString(complaint):
+		return "The server has no database of that name. Correct the name, or create the database. " +
+			"The usual images create one from a variable such as POSTGRES_DB, but only when they start with an empty volume."
+	case noTable.MatchString(complaint):
+		return "The database lacks a table. Run the application's migrations, best in a service of their own on which this one depends."
 	case readOnly.MatchString(complaint):
 		return in.stepForReadOnly(complaint)
 	}
 	return ""
 }
 
+// stepForFile returns the step for an error about a file, or "". withMounts knows more about some mounts.
 func (in Input) stepForFile(e healthcheck.Evidence) string {
-	if !noSuchFile.MatchString(complaintIn(stderrLast(e.Console))) {
-		return ""
+	complaint, mounts := complaintIn(stderrLast(e.Console)), in.Service.Spec.Task.GetContainer().Mounts
+	named := slices.IndexFunc(mounts, func(m api.Mount) bool { return m.Type == api.MountTypeBind && mentions([]string{complaint}, m.Target) })
+	switch {
+	case strings.Contains(complaint, "HTTP/1."): // a web server logs that for any wrong URL
+	case noSuchFile.MatchString(complaint):
+		return "Its log says that a file is missing. " + in.hiddenByMounts() + "Correct the path or the working directory, or add the file to the image."
+	case denied.MatchString(complaint) && len(e.Unwritable) == 0:
+		return "Its user may not use a file or directory. Give that to the user, with chown in the image or on the host, or let it write to a volume. " +
+			"If the service sets a user, check that the image is made for it."
+	case named >= 0 && !denied.MatchString(complaint):
+		return "Its log names " + mounts[named].Target + ", which is the mount of " + mounts[named].Source + ". Correct the file there, or the target of that mount."
 	}
-	return "Its log says that a file is missing. " + in.hiddenByMounts() + "Correct the path or the working directory, or add the file to the image."
+	return ""
 }
 
 // hiddenByMounts returns a sentence and a space about the bind mounts that may hide a missing file, or "".

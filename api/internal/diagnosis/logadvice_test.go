@@ -72,24 +72,31 @@ func TestAdviceFitsTheLog(t *testing.T) {
 		"/run.sh: 3: gunicorn: not found":                             rebuild,
 		"error: user 7: not found":                                    other,
 
-		"dial tcp 127.0.0.1:15432: connect: connection refused":                                 "Use the host name db and port 5432 instead",
-		`Error: connection to server at "db" (10.9.9.9), port 15432 failed: Connection refused`: "Use port 5432 instead.",
-		`[error] connect() failed (111: Connection refused), upstream: "http://10.0.0.9:8080/"`: "port 8080 of proxy, but proxy listens on 80.",
-		"dial tcp proxy:9000: connect: connection refused":                                      "Let proxy listen on all addresses",
-		"dial tcp db:5432: connect: connection refused":                                         other, // it listens by now
-		`Error: could not translate host name "cache" to address`:                               "shares no network with cache",
-		"Error: getaddrinfo ENOTFOUND db":                                                       "Name db in depends_on, and see `satl status shop_db`",
-		`[emerg] host not found in upstream "app" in /etc/proxy/db.conf:1`:                      "have these names: cache, db, proxy.",
-		`FATAL: password authentication failed for user "app"`:                                  "only when it starts with an empty volume",
-		"OSError: [Errno 30] Read-only file system: '/app/db.sqlite'":                           "/app, which is mounted read-only",
-		"FileNotFoundError: No usable temporary directory found in ['/tmp']":                    "Mount a tmpfs",
-		"ImportError: No module named app":                                                      "the mount of /srv/src at /app",
-		"KeyError: 'SECRET'":                                                                    "a variable that the service does not set. Add it under environment",
-		"error: API_KEY is not set":                                                             "API_KEY, which is empty",
-		"error: DB_HOST is missing a port":                                                      other,
-		"[warn] SENTRY_DSN is not set":                                                          other,
-		"gunicorn: error: unrecognized arguments: app:app":                                      "the command is appended to that",
-		"KeyError: 'user_id'":                                                                   other,
+		"dial tcp 127.0.0.1:15432: connect: connection refused":                                     "Use the host name db and port 5432 instead",
+		`Error: connection to server at "db" (10.9.9.9), port 15432 failed: Connection refused`:     "Use port 5432 instead.",
+		`[error] connect() failed (111: Connection refused), upstream: "http://10.0.0.9:8080/"`:     "port 8080 of proxy, but proxy listens on 80.",
+		"dial tcp proxy:9000: connect: connection refused":                                          "Let proxy listen on all addresses",
+		"dial tcp db:5432: connect: connection refused":                                             "with the condition service_healthy",
+		`Error: could not translate host name "cache" to address`:                                   "shares no network with cache",
+		"Error: getaddrinfo ENOTFOUND db":                                                           "Name db in depends_on, and see `satl status shop_db`",
+		`[emerg] host not found in upstream "app" in /etc/proxy/db.conf:1`:                          "have these names: cache, db, proxy.",
+		`FATAL: password authentication failed for user "app"`:                                      "only when it starts with an empty volume",
+		"OSError: [Errno 30] Read-only file system: '/app/db.sqlite'":                               "/app, which is mounted read-only",
+		"FileNotFoundError: No usable temporary directory found in ['/tmp']":                        "Mount a tmpfs",
+		"ImportError: No module named app":                                                          "the mount of /srv/src at /app",
+		"KeyError: 'SECRET'":                                                                        "a variable that the service does not set. Add it under environment",
+		"error: API_KEY is not set":                                                                 "API_KEY, which is empty",
+		"error: DB_HOST is missing a port":                                                          other,
+		"[warn] SENTRY_DSN is not set":                                                              other,
+		"gunicorn: error: unrecognized arguments: app:app":                                          "the command is appended to that",
+		"Error: '$PORT' is not a valid port number.":                                                "Only a shell replaces variables",
+		`FATAL:  database "shop" does not exist`:                                                    "such as POSTGRES_DB",
+		`UndefinedTable: error: relation "hits" does not exist`:                                     "Run the application's migrations",
+		`[emerg] mkdir() "/var/lib/nginx/body" failed (13: Permission denied)`:                      "Its user may not use a file",
+		`[emerg] "server" directive is not allowed here in /app/nginx.conf:1`:                       "which is the mount of /srv/src",
+		"FileNotFoundError: [Errno 2] No such file or directory: 'index.html'":                      "a file is missing",
+		`[error] open() "/www/x" failed (2: No such file or directory), request: "GET /x HTTP/1.1"`: other,
+		"KeyError: 'user_id'":                                                                       other,
 	} {
 		for _, status := range []string{crashed, unhealthy} {
 			w := newWorld()
@@ -116,5 +123,14 @@ func TestConsoleBeginsAtTheLastFrame(t *testing.T) {
 	log := slices.Concat([]string{"Traceback:"}, slices.Repeat([]string{`  File "<frozen>", line 1`}, 9), want[:2], []string{"    ^^^^~~"}, want[2:])
 	if got := withConsole(&satl.Problem{Kind: satl.Exits}, healthcheck.Evidence{Console: healthcheck.Tail(log)}).Console; !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestAdviceForAPortWithoutHTTP(t *testing.T) {
+	w := newWorld()
+	old, _ := w.failed(unhealthy, 0)
+	w.Evidence[old.ID] = failedIn(probe.PhaseResponse, "closed")
+	if got := Of(w.Input).Problem.Advice; !strings.Contains(got, "If it is no web server, replace --health-http by --health-tcp") {
+		t.Errorf("got %s", got)
 	}
 }

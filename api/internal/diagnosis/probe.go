@@ -121,6 +121,7 @@ func (in Input) probeFailure(t *api.Task, e healthcheck.Evidence) *satl.Problem 
 		f.explainTimeout(p)
 	case phase == probe.PhaseResponse && (f.last.Result == "reset" || f.last.Result == "closed"):
 		p.Cause = "its probe connects, but gets no response: the connection is " + f.last.Result
+		p.Advice += f.withoutHTTP()
 	case phase == probe.PhaseStatus && f.Kind != healthcheck.GRPC:
 		f.explainStatus(p)
 	case phase == probe.PhaseBody:
@@ -263,6 +264,16 @@ func (f failingProbe) explainCommand(p *satl.Problem) {
 			p.Advice = strings.TrimSpace(f.longerStart() + " " + p.Advice)
 		}
 	}
+}
+
+// withoutHTTP returns a space and the advice for a port that may never have spoken HTTP, or "".
+func (f failingProbe) withoutHTTP() string {
+	if f.hasPassed() || f.Kind != healthcheck.HTTP {
+		return ""
+	}
+	name := f.in.words().Name
+	return fmt.Sprintf(" If it is no web server, replace %s by %s, or by a command such as pg_isready for PostgreSQL.",
+		name(f.either(remedy.ProbeHTTP, remedy.ReadyHTTP)), name(f.either(remedy.ProbeTCP, remedy.ReadyTCP)))
 }
 
 // fromOutside returns how to replace a command by a probe of a port.

@@ -67,7 +67,7 @@ func (in Input) stepForEndpoint(host string, port uint16, e healthcheck.Evidence
 	}
 	switch s, open := in.servers[i], in.servers[i].open(); {
 	case slices.Contains(open, port):
-		return ""
+		return fmt.Sprintf("It was refused by %s, which listens by now. To wait for that, give %[1]s a probe, and name it in depends_on with the condition service_healthy.", s.key)
 	case slices.ContainsFunc(s.listening, onPort):
 		return fmt.Sprintf("It connects to port %d of %s, which listens there only on its loopback. Let %[2]s listen on all addresses, 0.0.0.0.", port, s.key)
 	case s.targetOf(port) != 0 && s.targetOf(port) != uint32(port):
