@@ -63,7 +63,7 @@ func (d Deployment) provideImages(ctx context.Context, p *compose.Project, deplo
 		if err := (imagebuild.ProjectBuilder{Docker: d.Docker, Quiet: d.Quiet}).BuildAll(ctx, recipes); err != nil {
 			return nil, err
 		}
-		return policies, d.warnOfCommands(ctx, toBuild)
+		return policies, d.warnOfBuilds(ctx, toBuild)
 	}
 	for _, r := range recipes {
 		output.PrintLine(d.Docker.Out(), "Would build image %s, and restart its tasks if it has changed", r.Tags[0])
@@ -71,8 +71,8 @@ func (d Deployment) provideImages(ctx context.Context, p *compose.Project, deplo
 	return policies, nil
 }
 
-// warnOfCommands names the images that were built without a command that could serve.
-func (d Deployment) warnOfCommands(ctx context.Context, built []projectimage.Image) error {
+// warnOfBuilds names the images that were built, but whose services cannot use them as they are.
+func (d Deployment) warnOfBuilds(ctx context.Context, built []projectimage.Image) error {
 	for _, image := range built {
 		found, err := d.Docker.Client().ImageInspect(ctx, image.Name)
 		if err != nil {
@@ -81,8 +81,11 @@ func (d Deployment) warnOfCommands(ctx context.Context, built []projectimage.Ima
 		if found.Config == nil {
 			continue
 		}
-		if warning := image.CommandWarning(slices.Concat(found.Config.Entrypoint, found.Config.Cmd)); warning != "" {
-			display.Of(d.Docker.Err()).Warn(display.WarningLabel + warning)
+		c := found.Config
+		for _, warning := range []string{image.CommandWarning(slices.Concat(c.Entrypoint, c.Cmd)), image.VolumeWarning(c.WorkingDir, c.Volumes)} {
+			if warning != "" {
+				display.Of(d.Docker.Err()).Warn(display.WarningLabel + warning)
+			}
 		}
 	}
 	return nil

@@ -7,6 +7,8 @@ import (
 	"path"
 	"regexp"
 	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
 )
 
 var (
@@ -28,6 +30,20 @@ func (i Image) CommandWarning(argv []string) string {
 		return fmt.Sprintf(`service %s: its command %s is not valid JSON, so a shell gets it as text. In the Dockerfile, write it with double quotes and commas, as in ["program", "argument"], and add --build.`, i.Service, last)
 	case (len(argv) == 1 || wrapped) && prompt.MatchString(path.Base(last)) && !s.Tty && !s.StdinOpen:
 		return fmt.Sprintf("service %s: the command of its image is only %s, which ends at once. To start your application, end the Dockerfile with a line CMD and add --build, or set the key command.", i.Service, last)
+	}
+	return ""
+}
+
+// VolumeWarning says that a named volume hides the code of later builds, or returns "". workDir and volumes are those of the build.
+func (i Image) VolumeWarning(workDir string, volumes map[string]struct{}) string {
+	if _, forData := volumes[workDir]; forData {
+		return ""
+	}
+	for _, v := range i.config.Volumes {
+		if v.Type == types.VolumeTypeVolume && v.Source != "" && path.Clean(v.Target) == workDir {
+			return fmt.Sprintf("service %s: volume %s hides %s, the working directory of its image, so its files stay those of the first build. "+
+				"If your code is there, mount the volume on a directory that has only data.", i.Service, v.Source, workDir)
+		}
 	}
 	return ""
 }

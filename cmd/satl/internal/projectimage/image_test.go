@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/compose-spec/compose-go/v2/types"
+
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
 )
@@ -103,6 +105,26 @@ func TestCommandWarning(t *testing.T) {
 	} {
 		if got := imageWith(t, "build: ."+c.keys).CommandWarning(c.argv); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%q%s: got %q, want %q", c.argv, c.keys, got, c.want)
+		}
+	}
+}
+
+func TestVolumeWarning(t *testing.T) {
+	declared := map[string]struct{}{"/data": {}}
+	for _, c := range []struct {
+		mount   types.ServiceVolumeConfig
+		workDir string
+		warns   bool
+	}{
+		{types.ServiceVolumeConfig{Type: types.VolumeTypeVolume, Source: "v", Target: "/app/"}, "/app", true},
+		{types.ServiceVolumeConfig{Type: types.VolumeTypeVolume, Source: "v", Target: "/app/uploads"}, "/app", false},
+		{types.ServiceVolumeConfig{Type: types.VolumeTypeVolume, Source: "v", Target: "/data"}, "/data", false},
+		{types.ServiceVolumeConfig{Type: types.VolumeTypeBind, Source: "/src", Target: "/app"}, "/app", false},
+	} {
+		image := imageWith(t, "build: .")
+		image.config.Volumes = []types.ServiceVolumeConfig{c.mount}
+		if got := image.VolumeWarning(c.workDir, declared); (got != "") != c.warns {
+			t.Errorf("%+v: %q", c.mount, got)
 		}
 	}
 }
