@@ -59,10 +59,14 @@ func run(ctx context.Context, args []string) error {
 	root, options := newRoot(docker)
 	top := cli.NewTopLevelCommand(root, docker, options, root.Flags())
 	top.SetArgs(args)
-	cmd, args, err := top.HandleGlobalFlags()
+	cmd, rest, err := top.HandleGlobalFlags()
 	if err != nil {
+		if docker.Err().IsTerminal() {
+			return withHint(err, flagHint(root, args, err))
+		}
 		return err
 	}
+	args = rest
 	if len(args) > 0 && args[0] == "health" {
 		health.UnshadowService(cmdtree.Find(root, "health"), args[1:])
 	}
@@ -70,6 +74,10 @@ func run(ctx context.Context, args []string) error {
 		cmd.SetArgs(args)
 		if cmd, err = cmd.ExecuteContextC(ctx); docker.Err().IsTerminal() {
 			err = withSuggestion(cmd, err)
+			err = withHint(err, flagHint(root, args, err))
+		}
+		if cmd != cmdtree.Find(root, "system dial-stdio") { // its error is shown on another machine
+			err = withHint(err, connection.Hint(docker, *options, exit.ErrorText(err)))
 		}
 	}
 	if len(args) > 0 && args[0] == "status" {

@@ -115,6 +115,7 @@ func newRoot(docker *command.DockerCli) (root *cobra.Command, options *cliflags.
 	rebrand.Hints(root, docker)
 	compose.AcceptShortNames(root, docker)
 	compose.HintAtServices(root, docker)
+	addHints(root, docker)
 	cmdtree.Visit(root, func(c *cobra.Command) {
 		c.DisableFlagsInUseLine = true
 		delete(c.Annotations, "category-top") // docker's common commands, which are about containers

@@ -4,11 +4,13 @@ package main
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/docker/cli/cli"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"satld/cmd/satl/internal/cmdtree"
 	"satld/cmd/satl/internal/exit"
@@ -84,4 +86,52 @@ func meantCommands(group *cobra.Command, typed string) (meant []string) {
 		}
 	}
 	return nil
+}
+
+// unknownFlag matches pflag's errors, of which docker keeps only the text.
+var unknownFlag = regexp.MustCompile(`^unknown (?:flag: --|shorthand flag: '(.)' in -)([^\s=]+)`)
+
+// maxFlags is the most flags that are offered for the start of a name.
+const maxFlags = 4
+
+// flagHint returns the right form of an unknown flag that is misspelled or comes before its command, or "".
+func flagHint(root *cobra.Command, args []string, err error) string {
+	match := unknownFlag.FindStringSubmatch(exit.ErrorText(err))
+	if match == nil {
+		return ""
+	}
+	letter, name := match[1], match[2]
+	cmd := root
+	for _, word := range args {
+		if sub := cmdtree.Find(cmd, word); sub != nil {
+			cmd = sub
+		}
+	}
+	var names, meant []string
+	var misplaced string
+	collect := func(f *pflag.Flag) {
+		switch {
+		case letter == "" && f.Name == name:
+			misplaced = "--" + name
+		case letter != "" && f.Shorthand == letter:
+			misplaced = "-" + letter
+		case f.Hidden || letter == name:
+		case strings.HasPrefix(f.Name, name):
+			meant = append(meant, f.Name)
+		default:
+			names = append(names, f.Name)
+		}
+	}
+	cmd.LocalFlags().VisitAll(collect)
+	cmd.InheritedFlags().VisitAll(collect)
+	if misplaced != "" {
+		return fmt.Sprintf("\nWrite %s after the command:\n  %s %[1]s", misplaced, cmd.CommandPath())
+	}
+	if near := typo.Nearest(name, names); near != "" && len(meant) == 0 {
+		meant = []string{near}
+	}
+	if len(meant) == 0 || len(meant) > maxFlags {
+		return ""
+	}
+	return "\nDid you mean this?\n  --" + strings.Join(meant, "\n  --")
 }
