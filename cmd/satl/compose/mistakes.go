@@ -3,6 +3,7 @@
 package compose
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -10,10 +11,12 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/sirupsen/logrus"
 )
 
 // warnOfMistakes warns about what is valid, but cannot do what its author probably wants.
 func (s *Source) warnOfMistakes(model *types.Project) {
+	s.warnOfUnknownProfiles(model)
 	for _, name := range model.ServiceNames() {
 		service := model.Services[name]
 		s.lines.WarnOfOverlooked(name)
@@ -25,6 +28,15 @@ func (s *Source) warnOfMistakes(model *types.Project) {
 			if warning != "" {
 				s.lines.Warn("services." + name + "." + warning)
 			}
+		}
+	}
+}
+
+func (s *Source) warnOfUnknownProfiles(model *types.Project) {
+	known := slices.Compact(slices.Sorted(slices.Values(model.AllServices().GetProfiles())))
+	for _, name := range s.profiles {
+		if name != "" && name != "*" && !slices.Contains(known, name) {
+			logrus.Warnf("no service has the profile %q. The file's profiles: %s", name, cmp.Or(strings.Join(known, ", "), "none"))
 		}
 	}
 }

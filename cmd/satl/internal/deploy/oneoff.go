@@ -33,7 +33,8 @@ func PrepareOneOff(ctx context.Context, d Daemon, stack Stack) (swarm.ServiceSpe
 }
 
 // WarnOfChanges names the deployed services that a deploy of the stack would restart. It changes nothing, and asks no registry.
-func WarnOfChanges(ctx context.Context, d Daemon, stack Stack) {
+// effect says what the command does about the difference.
+func WarnOfChanges(ctx context.Context, d Daemon, stack Stack, effect string) {
 	stack.DryRun, stack.Resolve = true, ResolveNever
 	p, err := NewPlan(ctx, d, stack)
 	if err != nil {
@@ -45,7 +46,7 @@ func WarnOfChanges(ctx context.Context, d Daemon, stack Stack) {
 		if err != nil {
 			d.warn("cannot compare service %s with the file: %v", s.Name, err)
 		} else if preview.Restarts && len(preview.Changes) > 0 {
-			d.warn("service %s differs from the file, and stays as it is: use 'satl compose up %s'", s.Name, s.Key())
+			d.warn("service %s differs from the file, and %s: use 'satl compose up %s'", s.Name, effect, s.Key())
 		}
 	}
 }

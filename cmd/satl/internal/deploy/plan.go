@@ -150,6 +150,7 @@ func NewPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 	if err := p.warnOfSeparation(ctx, existing, checked.Services); err != nil {
 		return nil, err
 	}
+	p.warnOfRenamedVolumes(ctx)
 	for _, f := range p.files() {
 		if err := f.choose(ctx); err != nil {
 			return nil, err

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -56,6 +57,43 @@ func (d Daemon) CheckExternalVolumes(ctx context.Context, file *composetypes.Con
 		}
 	}
 	return nil
+}
+
+// warnOfRenamedVolumes warns if a path moves to a volume that no node has, from one that the plan no longer mounts.
+func (p *Plan) warnOfRenamedVolumes(ctx context.Context) {
+	list := sync.OnceValue(func() (volumes []satl.Volume) {
+		if err := p.daemon.Call(ctx, http.MethodGet, "/volumes", nil, &volumes); err != nil {
+			p.daemon.warn("cannot check for renamed volumes: %v", err)
+		}
+		return volumes
+	})
+	for _, s := range p.Services {
+		if s.Before == nil {
+			continue
+		}
+		exists := func(source string) bool {
+			return slices.ContainsFunc(list(), func(v satl.Volume) bool { return volumeapi.SourceMatches(volumeapi.ForService(source, s.Name), v.Name) })
+		}
+		before := namedVolumes(s.Before.Spec)
+		for _, m := range namedVolumes(s.declared) {
+			i := slices.IndexFunc(before, func(old mount.Mount) bool { return old.Target == m.Target })
+			if i >= 0 && !p.mounts(before[i].Source) && exists(before[i].Source) && !exists(m.Source) {
+				p.daemon.warn("the file gives service %s the new, empty volume %s at %s, and its data stays in volume %s. "+
+					"To keep using that data, write 'name: %[4]s' under the new volume in the section volumes, and deploy again", s.Name, m.Source, m.Target, before[i].Source)
+			}
+		}
+	}
+}
+
+// mounts reports whether a service of the plan mounts a named volume.
+func (p *Plan) mounts(source string) bool {
+	return slices.ContainsFunc(p.Services, func(s *Service) bool {
+		return slices.ContainsFunc(namedVolumes(s.declared), func(m mount.Mount) bool { return m.Source == source })
+	})
+}
+
+func namedVolumes(spec swarm.ServiceSpec) []mount.Mount {
+	return slices.DeleteFunc(slices.Clone(spec.TaskTemplate.ContainerSpec.Mounts), func(m mount.Mount) bool { return m.Type != mount.TypeVolume || m.Source == "" })
 }
 
 // Removed has the services of a removed stack.

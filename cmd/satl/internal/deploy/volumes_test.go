@@ -50,3 +50,28 @@ func TestRemoveVolumes(t *testing.T) {
 		t.Errorf("removed %s, want %s", removed, want)
 	}
 }
+
+func TestRenamedVolume(t *testing.T) {
+	spec := func(mounts string) swarm.ServiceSpec {
+		c := &swarm.ContainerSpec{}
+		for m := range strings.FieldsSeq(mounts) {
+			source, target, _ := strings.Cut(m, ":")
+			c.Mounts = append(c.Mounts, mount.Mount{Type: mount.TypeVolume, Source: source, Target: target})
+		}
+		return swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: c}}
+	}
+	for mounts, warns := range map[string]bool{
+		"new:/d": true, "data:/d": false, "data:/d new:/e": false, "restored:/d": false, "new:/d data:/old": false, "data:/d new:/unused": false, "": false,
+	} {
+		var said strings.Builder
+		d := Daemon{Err: &said, Call: func(_ context.Context, _, _ string, _, out any) error {
+			*out.(*[]satl.Volume) = []satl.Volume{{Name: "data"}, {Name: "restored"}}
+			return nil
+		}}
+		web := &Service{Name: "web", Before: &swarm.Service{Spec: spec("data:/d uncreated:/unused")}, declared: spec(mounts)}
+		(&Plan{daemon: d, Services: []*Service{web}}).warnOfRenamedVolumes(t.Context())
+		if got := said.String(); (got != "") != warns || warns && !strings.Contains(got, "'name: data'") {
+			t.Errorf("%q: %q", mounts, got)
+		}
+	}
+}

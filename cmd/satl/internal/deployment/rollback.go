@@ -43,9 +43,13 @@ func (b StackRollback) Run(ctx context.Context, in satl.RollbackStack) error {
 	}
 	if b.Detach {
 		output.PrintLine(b.Docker.Out(), "Stack %s returns to release %s in the background", b.Stack, fmt.Sprint(begun.Returns))
-		return nil
+	} else if err := b.finish(ctx, begun); err != nil {
+		return err
 	}
-	return b.finish(ctx, begun)
+	if in.Release == 0 && len(begun.Restored)+len(begun.Removed)+len(begun.Kept) == 0 {
+		output.PrintLine(b.Docker.Err(), "This command has changed no service. To go further back, add --to with a release from 'satl stack versions %s'.", b.Stack)
+	}
+	return nil
 }
 
 // watch follows the rollback with which the leader undoes a deploy.

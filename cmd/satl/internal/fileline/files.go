@@ -79,7 +79,9 @@ func (f *file) lines() []string {
 func isComment(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "#") }
 
 // at returns a line of the file as editors and terminals know it.
-func (f *file) at(line int) string {
+func (f *file) at(line int) string { return fmt.Sprintf("%s:%d", f.shortName(), line) }
+
+func (f *file) shortName() string {
 	name := f.name
 	if here, err := os.Getwd(); err == nil {
 		if short, err := filepath.Rel(here, name); err == nil && len(short) < len(name) {
@@ -89,7 +91,7 @@ func (f *file) at(line int) string {
 	if name == "-" {
 		name = "stdin"
 	}
-	return fmt.Sprintf("%s:%d", name, line)
+	return name
 }
 
 // substitute replaces the variables of a text, without warning about unset ones again.

@@ -4,12 +4,15 @@ package fileline
 
 import (
 	"fmt"
+	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/cli"
 	"github.com/distribution/reference"
 
 	"satld/cmd/satl/internal/typo"
@@ -63,8 +66,14 @@ func (f *Files) nextStep(message string, at node) string {
 		step = f.unknownDependency(name)
 	case reason.UnknownService:
 		step = f.listServices(name)
+		if ext := path.Ext(name); ext == ".yaml" || ext == ".yml" {
+			step = "Name a file with -f before the command, as in " + remedy.Command("compose", "-f", name, "up") + ". If it only adds to another file, name that first with another -f."
+		}
 	case reason.NothingToRun:
 		step = "Name its image, or write 'build: .' to build one from a Dockerfile:" + block("services:", "  "+key(name), "    image: IMAGE:TAG")
+		if base := f.omittedBase(name); base != "" {
+			step = "The service is also in " + base + ", which -f leaves out. To merge the files, put '-f " + base + "' before the first -f."
+		}
 	case reason.NoEnvFile:
 		step = createFile(name) + " If it is optional, write the item as {path: FILE, required: false}."
 	case reason.MissingFile:
@@ -129,6 +138,24 @@ func (f *Files) declare(section, name string, lines ...string) string {
 		where = fmt.Sprintf("in the section %s at %s", section, existing[0].at())
 	}
 	return didYouMean(name, f.declared(section)) + "To declare " + name + ", add it " + where + ":" + block(slices.Insert(lines, 0, section+":")...)
+}
+
+// omittedBase returns the usual Compose file beside the first given one, if it was not read and has a service, or "".
+func (f *Files) omittedBase(service string) string {
+	for _, name := range cli.DefaultFileNames {
+		name = filepath.Join(filepath.Dir(f.given[0].name), name)
+		text, err := os.ReadFile(name)
+		if err != nil {
+			continue
+		}
+		base := Files{Dir: f.Dir, Env: f.Env}
+		base.Add(name, text)
+		if slices.ContainsFunc(f.read, func(r *file) bool { return r.name == name }) || !slices.Contains(base.declared("services"), service) {
+			return ""
+		}
+		return base.given[0].shortName()
+	}
+	return ""
 }
 
 func (f *Files) unknownDependency(name string) string {

@@ -64,14 +64,21 @@ Every day:
 		}
 	}
 
+	deployed := func(run projectCommand) func(*cobra.Command, []string) error {
+		return project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
+			hintAtProjects(cmd.Context(), docker, source)
+			return run(cmd, source, args)
+		})
+	}
+
 	file := flags.Lookup("file")
 	group.AddCommand(
-		newComposeUp(docker, project), newComposeDown(docker, project), newComposeRemove(docker, project, file),
-		newComposeStop(docker, project), newComposeKill(docker, project), newComposeStart(docker, project), newComposeRestart(docker, project),
-		forProject(project, stack.NewVersions(docker)), forProject(project, stack.NewRollback(docker)),
-		newComposeBuild(docker, project), newComposePull(docker, project), newComposeImages(docker, project),
-		newComposeRun(docker, project), newComposeExec(docker, project), newComposeCopy(docker, project),
-		newComposePS(docker, project), newComposeTop(docker, project), newComposeLogs(docker, project, file),
+		newComposeUp(docker, project), newComposeDown(docker, deployed), newComposeRemove(docker, deployed, file),
+		newComposeStop(docker, deployed), newComposeKill(docker, deployed), newComposeStart(docker, deployed), newComposeRestart(docker, deployed),
+		forProject(deployed, stack.NewVersions(docker)), forProject(deployed, stack.NewRollback(docker)),
+		newComposeBuild(docker, project), newComposePull(docker, project), newComposeImages(docker, deployed),
+		hintAtOptions(docker, newComposeRun(docker, project)), hintAtOptions(docker, newComposeExec(docker, deployed)), newComposeCopy(docker, deployed),
+		newComposePS(docker, deployed), newComposeTop(docker, deployed), newComposeLogs(docker, deployed, file),
 		newComposeConfig(docker, project), newComposeList(docker), newComposeVersion(docker, file, version),
 	)
 	completeFromProject(group, docker, &o)
@@ -81,8 +88,10 @@ Every day:
 // forProject gives a command of `satl stack` the name of the Compose project as its argument.
 func forProject(project inProject, cmd *cobra.Command) *cobra.Command {
 	run := cmd.RunE
-	cmd.Args = cli.NoArgs
-	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, _ []string) error {
+	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
+		if len(args) > 0 {
+			return takesWholeProject(cmd, source.Name, args[0])
+		}
 		return run(cmd, []string{source.Name})
 	})
 	return cmd

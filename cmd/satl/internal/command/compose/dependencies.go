@@ -83,7 +83,7 @@ func startDependencies(ctx context.Context, d deployment.Deployment, dependencie
 	}
 	if kept := dependencies.Only(func(name string) bool { return deployed.presenceOf(name) != missing }); len(kept.Stack.Services) > 0 {
 		d.Stack.File = kept.Stack
-		deploy.WarnOfChanges(ctx, deployment.NewDaemon(d.Docker), d.Stack)
+		deploy.WarnOfChanges(ctx, deployment.NewDaemon(d.Docker), d.Stack, "stays as it is")
 	}
 	return nil
 }

@@ -146,6 +146,11 @@ func newComposeRestart(docker command.Cli, project inProject) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if replicas != nil {
+			if err := warnOfUnapplied(ctx, docker, source, args, services); err != nil {
+				output.PrintLine(docker.Err(), "WARNING: cannot compare the deployed services with the file: %s", err.Error())
+			}
+		}
 		d := deployment.Deployment{Docker: docker, Flags: flags, Wait: flags.EditWaits(), Stack: deploy.Stack{Name: source.Name}}
 		return restart(ctx, d, services, replicas, timeout)
 	})

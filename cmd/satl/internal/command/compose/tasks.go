@@ -13,6 +13,7 @@ import (
 	"github.com/docker/cli/cli/command"
 	containercmd "github.com/docker/cli/cli/command/container"
 	"github.com/docker/cli/cli/command/service"
+	"github.com/docker/cli/cli/compose/convert"
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
@@ -175,6 +176,13 @@ func localContainer(ctx context.Context, docker command.Cli, s swarm.Service, re
 	task := func(c container.Summary) string { return c.Labels["com.docker.swarm.task.name"] }
 	list = slices.DeleteFunc(list, func(c container.Summary) bool { return !strings.HasPrefix(task(c), name+".") })
 	if len(list) == 0 {
+		p, err := inspectProject(ctx, docker, s.Spec.Labels[convert.LabelNamespace])
+		if err != nil {
+			return "", err
+		}
+		if key := deploy.Key(s.Spec); p.presenceOf(key) == stopped {
+			return "", fmt.Errorf("%s is stopped: use 'satl compose start %s' first, or 'satl compose run', which starts a container of its own", s.Spec.Name, key)
+		}
 		return "", fmt.Errorf("%s has no running container on this node: see 'satl compose ps', or use 'satl compose run', which works on any node", name)
 	}
 	return slices.MinFunc(list, func(a, b container.Summary) int {
