@@ -96,7 +96,7 @@ func TestEverydayCommandsOnANarrowTerminal(t *testing.T) {
 		"service logs wbe", "service ps wbe", "service inspect wbe", "service scale wbe=2", "service update wbe", "service rollback wbe",
 		"status web wbe", "unready wbe.1", "notify mute 1h wbe", "service run wbe", "service promote wbe", "service rm wbe",
 	} {
-		if out := run(line); !strings.Contains(out, "migrate, web") {
+		if out := run(line); !regexp.MustCompile(`migrate,\sweb`).MatchString(out) { // the line may be wrapped there
 			t.Errorf("satl %s does not list the services:\n%s", line, out)
 		}
 	}
