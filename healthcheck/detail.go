@@ -112,7 +112,7 @@ func StatusCause(code int) string {
 	case code == 404:
 		return "No route at the health path: the application answers it with 404. Add the route, or probe a path that exists."
 	case code == 403:
-		return "The application forbids the request (403): the health path may need credentials or another client address, or be a file or directory that the server may not show."
+		return "The application forbids the request (403): the health path may need credentials or another client address, or be a directory without an index file. Allow the path or add that file, or probe a path that anyone may get."
 	case code == 401, code == 407:
 		return fmt.Sprintf("The health path asks for credentials (%d): exempt it, or send them in a header of the check.", code)
 	case code == 400, code == 421:

@@ -217,7 +217,7 @@ func (f failingProbe) explainStatus(p *satl.Problem) {
 			f.Pass, f.in.how(f.either(remedy.ProbePass, remedy.ReadyPass).To(fmt.Sprint(f.Pass, ",", status))))
 	case status >= http.StatusInternalServerError:
 		p.Advice += " " + f.in.wholeLog()
-	case status == http.StatusNotFound:
+	case status == http.StatusNotFound, status == http.StatusForbidden, status == http.StatusUnauthorized:
 		p.Advice += fmt.Sprintf(" %s tests another path with %s, without a deploy.", command("health", "try", f.in.name()), f.flag(f.Kind.String()))
 	}
 }

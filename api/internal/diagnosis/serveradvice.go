@@ -22,6 +22,8 @@ var (
 	loopback = regexp.MustCompile(`\blocalhost\b|\b127\.0\.0\.1\b|(?:^|[^\w:])::1\b`)
 	// hostAndPort matches an endpoint, as in db:5432 or "db" (10.0.0.2), port 5432.
 	hostAndPort = regexp.MustCompile(`([\w.-]+|(?:^|[^\w:])::1)(?:" \([\w.:]+\))?(?:\]?:|['")]*,? port[ =])(\d{1,5})\b`)
+	// restOfPassword matches a quoted host name with an @.
+	restOfPassword = regexp.MustCompile(`['"][^\s'"/:]*@[\w.-]+['"]`)
 	// hostName matches a word that may be the name of a host, and is no part of a path.
 	hostName = regexp.MustCompile(`(?:^|[^\w./-]|//)([\w.-]+)`)
 )
@@ -119,6 +121,9 @@ func (in Input) stepForName(e healthcheck.Evidence) string {
 	if len(lines) == 0 {
 		return ""
 	}
+	if slices.ContainsFunc(lines, restOfPassword.MatchString) {
+		return "It takes a part of a password for the host name. In a URL, write the @ of a password as %40."
+	}
 	inLog, inSettings := in.serversIn(strings.Join(lines, "\n")), in.serversIn(in.settingsText())
 	for _, s := range slices.Concat(inLog, inSettings) {
 		if s.apart {
@@ -127,7 +132,7 @@ func (in Input) stepForName(e healthcheck.Evidence) string {
 		}
 	}
 	if len(inLog) > 0 {
-		return fmt.Sprintf("It could not resolve %s, which may have no address until it serves. Name %[1]s in depends_on, and see %s.",
+		return fmt.Sprintf("It could not resolve %s, which may have no address until it serves. Wait for that with depends_on and the condition service_healthy, and see %s.",
 			inLog[0].key, command("status", inLog[0].service.Spec.Annotations.Name))
 	}
 	step := "Its log says that a host name is unknown. Correct that name in its settings."
