@@ -57,25 +57,25 @@ func (p *Page) AddAtMost(n int, label, text string) {
 
 var digits = regexp.MustCompile(`\d+`)
 
-// AddLog adds the lines of a log. On a terminal it leaves out blank ones, and shows only the last of a run of lines that
+// AddLog adds the lines of a log. On a terminal it leaves out blank ones, and shows only the last of the lines that
 // differ in nothing but numbers, as those do that each probe causes.
 func (p *Page) AddLog(label string, lines []string) {
-	alike := func(a, b string) bool { return digits.ReplaceAllString(a, "0") == digits.ReplaceAllString(b, "0") }
-	run := 0
+	form := func(line string) string { return digits.ReplaceAllString(line, "0") }
+	count, last := map[string]int{}, map[string]int{}
 	for i, line := range lines {
-		run++
-		switch {
+		count[form(line)]++
+		last[form(line)] = i
+	}
+	for i, line := range lines {
+		switch n := count[form(line)]; {
 		case p.Width == 0:
 			p.Add(label, line)
-		case i+1 < len(lines) && alike(line, lines[i+1]):
-			continue
-		case strings.TrimSpace(line) == "":
-		case run > 1:
-			p.Add(label, fmt.Sprintf("%s (the last of %d such lines)", line, run))
+		case last[form(line)] != i, strings.TrimSpace(line) == "":
+		case n > 1:
+			p.Add(label, fmt.Sprintf("%s (the last of %d such lines)", line, n))
 		default:
 			p.Add(label, line)
 		}
-		run = 0
 	}
 }
 

@@ -101,11 +101,11 @@ func TestOverlapIsOneReplica(t *testing.T) {
 }
 
 func TestLogIsShortOnATerminal(t *testing.T) {
-	log := []string{"starting", "", "10:09 refused *9", "10:10 refused *11", "10:11 refused *13", "stopping"}
+	log := []string{"starting", "", "10:09 refused *9", "GET 1", "10:10 refused *11", "10:11 refused *13", "GET 2"}
 	terminal, pipe := Page{Screen: Screen{Width: 79}}, Page{}
 	terminal.AddLog("log: ", log)
 	pipe.AddLog("log: ", log)
-	if got, want := terminal.String(), "log: starting\nlog: 10:11 refused *13 (the last of 3 such lines)\nlog: stopping\n"; got != want {
+	if got, want := terminal.String(), "log: starting\nlog: 10:11 refused *13 (the last of 3 such lines)\nlog: GET 2 (the last of 2 such lines)\n"; got != want {
 		t.Errorf("on a terminal:\n%s", got)
 	}
 	if len(pipe.Lines) != len(log) {
