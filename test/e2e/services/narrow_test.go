@@ -53,6 +53,9 @@ func TestEverydayCommandsOnANarrowTerminal(t *testing.T) {
 			t.Errorf("satl %s%s:\n%s", up, flag, out)
 		}
 	}
+	if out := run(up + " --detach --force-recreate"); !strings.Contains(out, "satl status online-bookshop") {
+		t.Errorf("a detached deploy does not say where its result is:\n%s", out)
+	}
 	if out, code := d.Satl("compose", "-f", file, "up", "--resolve-image", "never"); code != 0 || strings.Contains(out, hint) {
 		t.Errorf("a deploy in a pipe:\n%s", out)
 	}

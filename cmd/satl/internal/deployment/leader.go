@@ -48,6 +48,7 @@ func (w *deployWatch) carryOut(ctx context.Context, plan *deploy.Plan, tidy func
 		err = w.summarize(ctx)
 	} else if w.outage == nil {
 		w.warnOfFirewalls(ctx)
+		w.sayDetached()
 	}
 	return cmp.Or(context.Cause(ctx), err) // a deploy that a signal has ended is no success
 }
@@ -72,6 +73,13 @@ func (w *deployWatch) led() bool { return w.status.ID != "" }
 
 // undecided reports whether the leader may yet undo the deploy, whatever the client sees.
 func (w *deployWatch) undecided() bool { return w.Flags.Atomic && w.status.State == satl.DeployRunning }
+
+// sayDetached tells a person where to see the result of a deploy whose end the command does not await.
+func (w *deployWatch) sayDetached() {
+	if w.Stack.Compose && w.Docker.Err().IsTerminal() && slices.ContainsFunc(w.services, (*watched).Pending) {
+		output.PrintLine(w.Docker.Err(), "The deploy continues in the background. See: satl status %s", w.Stack.Name)
+	}
+}
 
 func (w *deployWatch) sayInterrupted(ctx context.Context) {
 	if !errors.As(context.Cause(ctx), new(exit.SignalError)) {

@@ -56,7 +56,7 @@ func (v View) page(screen statuspage.Screen) statuspage.Page {
 	slices.SortStableFunc(past, func(a, b lifecycle.Task) int { return isFailure[hasFailed(a)] - isFailure[hasFailed(b)] })
 	past = past[:min(len(past), shownPast)]
 	p.Lines = append(p.Lines, "")
-	p.Add("", "Earlier tasks; 'satl service logs ID' shows their output:")
+	p.Add("", "Earlier tasks ('satl status' has causes, 'satl service logs ID' has output):")
 	v.addEnded(&p, past)
 	if more := len(v.Past) - len(past); more > 0 {
 		p.Add("", fmt.Sprintf("... and %d more, which --no-trunc lists", more))

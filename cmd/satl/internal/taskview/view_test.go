@@ -57,7 +57,7 @@ b3xxxxxxxxxx  web.2      web:1.2      withdrawn 3m      8080->80, 8443->443
 d2xxxxxxxxxx  worker.1   worker:1.2   waiting 30m
   no suitable node
 
-Earlier tasks; 'satl service logs ID' shows their output:
+Earlier tasks ('satl status' has causes, 'satl service logs ID' has output):
 b2xxxxxxxxxx  web.2     failed 5m ago
   unhealthy: 3 probes in a row have failed: \x1b[31mGET /health
 d1xxxxxxxxxx  worker.1  failed 60m ago  task: non-zero exit (2)
