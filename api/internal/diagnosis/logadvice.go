@@ -24,6 +24,7 @@ var (
 	unexpanded   = regexp.MustCompile(`['"]\$\{?[A-Z_]+\}?['"]`)
 	noDatabase   = regexp.MustCompile(`(?i)database "\S+" does not exist|unknown database`)
 	noTable      = regexp.MustCompile(`(?i)relation "\S+" does not exist|no such table|table '\S+' doesn't exist`)
+	noTLS        = regexp.MustCompile(`(?i)in SSL handshake|wrong.version.number|HTTP response to HTTPS client`)
 	noSuchFile   = regexp.MustCompile(`(?i)no such file|ENOENT`)
 	readOnly     = regexp.MustCompile(`(?i)read-only file ?system|EROFS|no usable temporary directory`)
 	loginRefused = regexp.MustCompile(`(?i)authentication failed|access denied for user|no password supplied|WRONGPASS|NOAUTH`)
@@ -78,6 +79,8 @@ func (in Input) stepForComplaint(e healthcheck.Evidence) string {
 			"The usual images create one from a variable such as POSTGRES_DB, but only when they start with an empty volume."
 	case noTable.MatchString(complaint):
 		return "The database lacks a table. Run the application's migrations, best in a service of their own on which this one depends."
+	case noTLS.MatchString(complaint):
+		return "It speaks TLS to a server that may not. If that is another service, write http:// instead of https:// in its address."
 	case readOnly.MatchString(complaint):
 		return in.stepForReadOnly(complaint)
 	}
@@ -90,13 +93,16 @@ func (in Input) stepForFile(e healthcheck.Evidence) string {
 	named := slices.IndexFunc(mounts, func(m api.Mount) bool { return m.Type == api.MountTypeBind && mentions([]string{complaint}, m.Target) })
 	switch {
 	case strings.Contains(complaint, "HTTP/1."): // a web server logs that for any wrong URL
+	case noSuchFile.MatchString(complaint) && strings.Contains(complaint, "/run/secrets/"):
+		return "It reads a secret that it does not have. A service gets only the secrets that it lists itself: add that one to the service's secrets, or correct the name."
 	case noSuchFile.MatchString(complaint):
 		return "Its log says that a file is missing. " + in.hiddenByMounts() + "Correct the path or the working directory, or add the file to the image."
 	case denied.MatchString(complaint) && len(e.Unwritable) == 0:
 		return "Its user may not use a file or directory. Give that to the user, with chown in the image or on the host, or let it write to a volume. " +
 			"If the service sets a user, check that the image is made for it."
 	case named >= 0 && !denied.MatchString(complaint):
-		return "Its log names " + mounts[named].Target + ", which is the mount of " + mounts[named].Source + ". Correct the file there, or the target of that mount."
+		return "Its log names " + mounts[named].Target + ", which is the mount of " + mounts[named].Source + ". Correct the target of that mount, or correct the file and run " +
+			in.words().Restart() + "."
 	}
 	return ""
 }

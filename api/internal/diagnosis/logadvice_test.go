@@ -76,7 +76,7 @@ func TestAdviceFitsTheLog(t *testing.T) {
 		`Error: connection to server at "db" (10.9.9.9), port 15432 failed: Connection refused`:     "Use port 5432 instead.",
 		`[error] connect() failed (111: Connection refused), upstream: "http://10.0.0.9:8080/"`:     "port 8080 of proxy, but proxy listens on 80.",
 		"dial tcp proxy:9000: connect: connection refused":                                          "Let proxy listen on all addresses",
-		"dial tcp db:5432: connect: connection refused":                                             "with the condition service_healthy",
+		"dial tcp db:5432: connect: connection refused":                                             other, // it listens by now
 		`Error: could not translate host name "cache" to address`:                                   "shares no network with cache",
 		"Error: getaddrinfo ENOTFOUND db":                                                           "the condition service_healthy, and see `satl status shop_db`",
 		`Error: could not translate host name "ssw0rd@db" to address`:                               "write the @ of a password as %40",
@@ -97,6 +97,8 @@ func TestAdviceFitsTheLog(t *testing.T) {
 		`[emerg] "server" directive is not allowed here in /app/nginx.conf:1`:                       "which is the mount of /srv/src",
 		"FileNotFoundError: [Errno 2] No such file or directory: 'index.html'":                      "a file is missing",
 		`[error] open() "/www/x" failed (2: No such file or directory), request: "GET /x HTTP/1.1"`: other,
+		"FileNotFoundError: No such file or directory: '/run/secrets/key'":                          "add that one to the service's secrets",
+		"[error] peer closed connection in SSL handshake":                                           "write http:// instead",
 		"KeyError: 'user_id'":                                                                       other,
 	} {
 		for _, status := range []string{crashed, unhealthy} {
@@ -132,6 +134,16 @@ func TestAdviceForAPortWithoutHTTP(t *testing.T) {
 	old, _ := w.failed(unhealthy, 0)
 	w.Evidence[old.ID] = failedIn(probe.PhaseResponse, "closed")
 	if got := Of(w.Input).Problem.Advice; !strings.Contains(got, "If it is no web server, replace --health-http by --health-tcp") {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestAdviceForADependencyThatListenedTooLate(t *testing.T) {
+	w := newWorld()
+	w.servers = shop()
+	old, _ := w.failed(crashed, 1)
+	w.Evidence[old.ID] = healthcheck.Evidence{Console: healthcheck.Tail([]string{"dial tcp db:5432: connect: connection refused"})}
+	if got := Of(w.Input).Problem.Advice; !strings.Contains(got, "with the condition service_healthy") {
 		t.Errorf("got %s", got)
 	}
 }

@@ -68,6 +68,8 @@ func (in Input) stepForEndpoint(host string, port uint16, e healthcheck.Evidence
 		return ""
 	}
 	switch s, open := in.servers[i], in.servers[i].open(); {
+	case slices.Contains(open, port) && e.Failing() && !hasCrashed(e):
+		return "" // the task has outlived that refusal
 	case slices.Contains(open, port):
 		return fmt.Sprintf("It was refused by %s, which listens by now. To wait for that, give %[1]s a probe, and name it in depends_on with the condition service_healthy.", s.key)
 	case slices.ContainsFunc(s.listening, onPort):
