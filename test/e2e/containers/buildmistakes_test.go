@@ -62,6 +62,7 @@ func TestBuildMistakes(t *testing.T) {
 		from + "COPY --from=app:1 /none /":                           {"app:1 has no /none"},
 		from + "COPY conf/kept.env /\nRUN cat src/main.py\nCOPY . /": {"src/main.py is copied into the image only in line 4"},
 		from + "RUN false\nCOPY src /":                               {"If the command needs your files, move line 3 above it"},
+		from + "WORKDIRECTORY /app":                                  {"Did you mean WORKDIR"},
 		from + "RUN exit 3":                                          {"exit code: 3", "output above"},
 		from + "RUN true\n && true":                                  {"unknown instruction: &&", "backslash"},
 		from + `RUN ["none"]`:                                        {`no program "none"`},

@@ -70,6 +70,11 @@ func (b Build) helpWith(ctx context.Context, kind reason.BuildFailure, name, tex
 	case reason.BadBaseName, reason.BlankBaseName:
 		return b.badBaseName(at)
 	case reason.UnknownInstruction:
+		for known, example := range examples {
+			if strings.HasPrefix(strings.ToUpper(name), known) { // none is the start of another
+				return help{step: "Did you mean " + known + "? Write it as in: " + example}
+			}
+		}
 		return help{step: `If it continues the line above, end that line with a backslash. If it is a command, put RUN before it.`}
 	case reason.BadArguments:
 		if slices.Contains(at.args, "#") {
@@ -80,7 +85,7 @@ func (b Build) helpWith(ctx context.Context, kind reason.BuildFailure, name, tex
 		}
 	case reason.RunExits:
 		h := runExits(name)
-		h.step = b.copiedTooLate(at) + h.step
+		h.step = b.withOrder(h.step, at)
 		return h
 	case reason.RunNoProgram:
 		return noProgram(name)

@@ -54,22 +54,22 @@ func copiesAround(at instruction) (before, after []copied) {
 	return before, after
 }
 
-// copiedTooLate returns a sentence and a space if a failed RUN may lack files that only a later line copies, or "".
-func (b Build) copiedTooLate(at instruction) string {
+// withOrder adds to the step for a failed RUN that it may lack files which only a later line copies.
+func (b Build) withOrder(step string, at instruction) string {
 	before, after := copiesAround(at)
 	if len(after) == 0 {
-		return ""
+		return step
 	}
 	for word := range strings.FieldsSeq(strings.Join(at.args, " ")) {
 		name := path.Clean(word)
 		brings := func(c copied) bool { return c.brings(name) }
 		inContext := b.Context != "" && filepath.IsLocal(name) && name != "." && exists(filepath.Join(b.Context, name))
 		if i := slices.IndexFunc(after, brings); inContext && i >= 0 && !slices.ContainsFunc(before, brings) {
-			return fmt.Sprintf("%s is copied into the image only in line %d: move that line above this one. ", name, after[i].line)
+			return fmt.Sprintf("%s is copied into the image only in line %d: move that line above this one. %s", name, after[i].line, step)
 		}
 	}
 	if len(before) == 0 {
-		return fmt.Sprintf("If the command needs your files, move line %d above it, because none is in the image yet. ", after[0].line)
+		return fmt.Sprintf("%s If the command needs your files, move line %d above it, because none is in the image yet.", step, after[0].line)
 	}
-	return ""
+	return step
 }
