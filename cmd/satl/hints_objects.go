@@ -70,8 +70,9 @@ func imageUse(ctx context.Context, docker command.Cli, name string, failure erro
 	}
 }
 
-func volumeUse(_ context.Context, _ command.Cli, name string, failure error) func(swarm.TaskSpec) bool {
-	if !errdefs.IsConflict(failure) || !strings.Contains(failure.Error(), " "+name) {
+func volumeUse(ctx context.Context, docker command.Cli, name string, failure error) func(swarm.TaskSpec) bool {
+	left, err := volumeNames(ctx, docker)
+	if err != nil || !errdefs.IsConflict(failure) || !slices.Contains(left, name) {
 		return nil
 	}
 	return func(spec swarm.TaskSpec) bool {
@@ -92,21 +93,12 @@ func networkUse(ctx context.Context, docker command.Cli, name string, _ error) f
 
 // fullNameHint offers shop_data for data, which is its name in the Compose file.
 func fullNameHint(docker command.Cli, list func(context.Context, command.Cli) ([]string, error)) hint {
-	return func(ctx context.Context, names []string, failure error) string {
+	return func(ctx context.Context, names []string, _ error) string {
 		known, err := list(ctx, docker)
-		if err != nil {
+		if err != nil || len(names) != 1 || slices.Contains(known, names[0]) { // of several, the command may have removed some
 			return ""
 		}
-		missing := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-			mayBeRemoved := len(names) > 1 && !strings.Contains(failure.Error(), " "+name) // by this very command
-			return mayBeRemoved || slices.Contains(known, name)
-		})
-		var meant []string
-		for _, full := range known {
-			if slices.ContainsFunc(missing, func(name string) bool { return strings.HasSuffix(full, "_"+name) }) {
-				meant = append(meant, full)
-			}
-		}
+		meant := slices.DeleteFunc(known, func(full string) bool { return !strings.HasSuffix(full, "_"+names[0]) })
 		if len(meant) == 0 {
 			return ""
 		}
