@@ -25,6 +25,7 @@ var (
 	noDatabase   = regexp.MustCompile(`(?i)database "\S+" does not exist|unknown database`)
 	noTable      = regexp.MustCompile(`(?i)relation "\S+" does not exist|no such table|table '\S+' doesn't exist`)
 	noTLS        = regexp.MustCompile(`(?i)in SSL handshake|wrong.version.number|HTTP response to HTTPS client`)
+	portInUse    = regexp.MustCompile(`(?i)address (?:already )?in use|connection in use|EADDRINUSE`)
 	noSuchFile   = regexp.MustCompile(`(?i)no such file|ENOENT`)
 	readOnly     = regexp.MustCompile(`(?i)read-only file ?system|EROFS|no usable temporary directory`)
 	loginRefused = regexp.MustCompile(`(?i)authentication failed|access denied for user|no password supplied|WRONGPASS|NOAUTH`)
@@ -65,7 +66,7 @@ func (in Input) stepForComplaint(e healthcheck.Evidence) string {
 	c := in.Service.Spec.Task.GetContainer()
 	switch complaint := complaintIn(stderrLast(e.Console)); {
 	case notInstalled.MatchString(complaint):
-		return "Its log says that a module, library or program is missing. " + in.hiddenByMounts() +
+		return "Its log says that a module, library or program is missing. " + in.mayHideFiles() +
 			"Unless the name is wrong, add it to the image, and " + in.words().Rebuild() + "."
 	case loginRefused.MatchString(complaint):
 		return "A server refuses its login. Give it the user and the password that the server has. " +
@@ -81,11 +82,19 @@ func (in Input) stepForComplaint(e healthcheck.Evidence) string {
 		return "The database lacks a table. Run the application's migrations, best in a service of their own on which this one depends."
 	case noTLS.MatchString(complaint):
 		return "It speaks TLS to a server that may not. If that is another service, write http:// instead of https:// in its address."
+	case denied.MatchString(complaint) && len(c.CapabilityDrop) > 0:
+		return "It lacks a permission, and the service drops capabilities. Add back those that it needs, often CHOWN, DAC_OVERRIDE, SETGID and SETUID, or drop none."
+	case slices.ContainsFunc(e.Console.Lines, portInUse.MatchString):
+		return "Its port is in use. In the host's network, its other replicas and the node's programs have the same ports: run one replica, " +
+			"or publish the port instead. In any other network, the task itself opens the port twice."
 	case readOnly.MatchString(complaint):
 		return in.stepForReadOnly(complaint)
 	}
 	return ""
 }
+
+// initScripts is where the usual images of databases look for scripts to run at their first start.
+const initScripts = "/docker-entrypoint-initdb.d"
 
 // stepForFile returns the step for an error about a file, or "". withMounts knows more about some mounts.
 func (in Input) stepForFile(e healthcheck.Evidence) string {
@@ -96,10 +105,13 @@ func (in Input) stepForFile(e healthcheck.Evidence) string {
 	case noSuchFile.MatchString(complaint) && strings.Contains(complaint, "/run/secrets/"):
 		return "It reads a secret that it does not have. A service gets only the secrets that it lists itself: add that one to the service's secrets, or correct the name."
 	case noSuchFile.MatchString(complaint):
-		return "Its log says that a file is missing. " + in.hiddenByMounts() + "Correct the path or the working directory, or add the file to the image."
+		return "Its log says that a file is missing. " + in.mayHideFiles() + "Correct the path or the working directory, or add the file to the image."
 	case denied.MatchString(complaint) && len(e.Unwritable) == 0:
 		return "Its user may not use a file or directory. Give that to the user, with chown in the image or on the host, or let it write to a volume. " +
 			"If the service sets a user, check that the image is made for it."
+	case named >= 0 && strings.HasPrefix(mounts[named].Target, initScripts):
+		return "A script in " + mounts[named].Source + " has failed, so the database may be only half set up. Such scripts run only on an empty volume. " +
+			"Correct it, and then run it by hand, or delete the volume with its data and deploy again."
 	case named >= 0 && !denied.MatchString(complaint):
 		return "Its log names " + mounts[named].Target + ", which is the mount of " + mounts[named].Source + ". Correct the target of that mount, or correct the file and run " +
 			in.words().Restart() + "."
@@ -107,19 +119,23 @@ func (in Input) stepForFile(e healthcheck.Evidence) string {
 	return ""
 }
 
-// hiddenByMounts returns a sentence and a space about the bind mounts that may hide a missing file, or "".
-func (in Input) hiddenByMounts() string {
+// mayHideFiles returns sentences about the settings that may hide a file of the image from its program, each with a space after it.
+func (in Input) mayHideFiles() (text string) {
 	const most = 3
+	c := in.Service.Spec.Task.GetContainer()
+	if c.Dir != "" {
+		text = "The service sets the working directory " + c.Dir + ": check that its files are there. "
+	}
 	var mounts []string
-	for _, m := range in.Service.Spec.Task.GetContainer().Mounts {
+	for _, m := range c.Mounts {
 		if m.Type == api.MountTypeBind && len(mounts) < most {
 			mounts = append(mounts, m.Source+" at "+m.Target)
 		}
 	}
-	if len(mounts) == 0 {
-		return ""
+	if len(mounts) > 0 {
+		text += "Check the mount of " + strings.Join(mounts, ", and of ") + ": a mount hides what the image has in that place. "
 	}
-	return "First check the mount of " + strings.Join(mounts, ", and of ") + ": a mount hides what the image has in that place. "
+	return text
 }
 
 func (in Input) stepForReadOnly(complaint string) string {

@@ -99,6 +99,9 @@ func TestAdviceFitsTheLog(t *testing.T) {
 		`[error] open() "/www/x" failed (2: No such file or directory), request: "GET /x HTTP/1.1"`: other,
 		"FileNotFoundError: No such file or directory: '/run/secrets/key'":                          "add that one to the service's secrets",
 		"[error] peer closed connection in SSL handshake":                                           "write http:// instead",
+		"ImportError: No module named main":                                                         "sets the working directory /usr/src",
+		"[ERROR] Connection in use: ('0.0.0.0', 8000)":                                              "run one replica",
+		"psql:/docker-entrypoint-initdb.d/a.sql:1: ERROR:  syntax error":                            "run only on an empty volume",
 		"KeyError: 'user_id'":                                                                       other,
 	} {
 		for _, status := range []string{crashed, unhealthy} {
@@ -107,7 +110,8 @@ func TestAdviceFitsTheLog(t *testing.T) {
 			c := w.Service.Spec.Task.GetContainer()
 			c.Env, c.ReadOnly = []string{"DB_HOST=localhost", "MODE=fast", "API_KEY="}, true
 			c.Args = []string{"serve"}
-			c.Mounts = []api.Mount{{Type: api.MountTypeBind, Source: "/srv/src", Target: "/app", ReadOnly: true}}
+			c.Mounts = []api.Mount{{Type: api.MountTypeBind, Source: "/srv/src", Target: "/app", ReadOnly: true}, {Type: api.MountTypeBind, Source: "/srv/sql", Target: initScripts}}
+			c.Dir = "/usr/src"
 			w.servers = shop()
 			old, _ := w.failed(status, 3)
 			e := failedIn(probe.PhaseStatus, "500")
@@ -144,6 +148,16 @@ func TestAdviceForADependencyThatListenedTooLate(t *testing.T) {
 	old, _ := w.failed(crashed, 1)
 	w.Evidence[old.ID] = healthcheck.Evidence{Console: healthcheck.Tail([]string{"dial tcp db:5432: connect: connection refused"})}
 	if got := Of(w.Input).Problem.Advice; !strings.Contains(got, "with the condition service_healthy") {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestAdviceForDroppedCapabilities(t *testing.T) {
+	w := newWorld()
+	w.Service.Spec.Task.GetContainer().CapabilityDrop = []string{"ALL"}
+	old, _ := w.failed(crashed, 1)
+	w.Evidence[old.ID] = healthcheck.Evidence{Console: healthcheck.Tail([]string{`chown("/var/lib/x") failed (1: Operation not permitted)`})}
+	if got := Of(w.Input).Problem.Advice; !strings.Contains(got, "the service drops capabilities") {
 		t.Errorf("got %s", got)
 	}
 }
