@@ -52,6 +52,7 @@ func TestLinesOfSyntaxErrors(t *testing.T) {
 		web + "    user:\u00a0a #!\n    init: true\n":               "no-break space",
 		"services:\n  web:\n    image:\u00a0a #!\n    init: true\n": "no-break space",
 		web + "    user: \x01 #!\n":                                 "control characters",
+		web + "<<<<<<< HEAD #!\n    user: a\n=======\n>>>>>>> b\n":  "a merge conflict begins",
 		web + "    user:a #!\n":                                     "neither a key nor an item",
 		web + "    command: echo a: b #!\n":                         "put the value in quotes",
 		web + "    command: \"a\" b #!\n":                           "put the whole value in quotes",

@@ -63,6 +63,7 @@ func TestBuildMistakes(t *testing.T) {
 		from + "COPY conf/kept.env /\nRUN cat src/main.py\nCOPY . /": {"src/main.py is copied into the image only in line 4"},
 		from + "RUN false\nCOPY src /":                               {"If the command needs your files, move line 3 above it"},
 		from + "WORKDIRECTORY /app":                                  {"Did you mean WORKDIR"},
+		from + "WORKDIR /srv\nCOPY src/main.py . # the application":  {"Move the comment"},
 		from + "RUN exit 3":                                          {"exit code: 3", "output above"},
 		from + "RUN true\n && true":                                  {"unknown instruction: &&", "backslash"},
 		from + `RUN ["none"]`:                                        {`no program "none"`},

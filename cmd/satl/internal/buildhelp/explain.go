@@ -60,6 +60,9 @@ var examples = map[string]string{
 }
 
 func (b Build) helpWith(ctx context.Context, kind reason.BuildFailure, name, text string, at instruction) help {
+	if (kind == reason.NoSource || kind == reason.CopyOntoFile || kind == reason.BadArguments) && slices.Contains(at.args, "#") {
+		return help{"# is read as an argument", "Move the comment to a line of its own."}
+	}
 	switch kind {
 	case reason.NoSource:
 		return b.noSource(name, at)
@@ -77,9 +80,6 @@ func (b Build) helpWith(ctx context.Context, kind reason.BuildFailure, name, tex
 		}
 		return help{step: `If it continues the line above, end that line with a backslash. If it is a command, put RUN before it.`}
 	case reason.BadArguments:
-		if slices.Contains(at.args, "#") {
-			return comment
-		}
 		if example := examples[name]; example != "" {
 			return help{step: "Write it as in: " + example}
 		}
@@ -98,8 +98,6 @@ func (b Build) helpWith(ctx context.Context, kind reason.BuildFailure, name, tex
 	}
 	return fixedHelp[kind]
 }
-
-var comment = help{"# is read as an argument", "Move the comment to a line of its own."}
 
 // either returns the words for the command that builds.
 func (b Build) either(compose, flags string) string {

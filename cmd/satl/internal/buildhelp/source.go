@@ -33,8 +33,6 @@ func (b Build) noSource(missing string, at instruction) help {
 		}
 	case at.keyword == "":
 		return help{}
-	case slices.Contains(at.args, "#"):
-		return comment
 	}
 	written := name
 	for _, arg := range at.args[:max(len(at.args)-1, 0)] {

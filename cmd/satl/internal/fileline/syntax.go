@@ -23,6 +23,9 @@ func (f *Files) syntaxError() string {
 		if one.err == nil {
 			continue
 		}
+		if i := slices.IndexFunc(one.lines(), func(line string) bool { return strings.HasPrefix(line, "<<<<<<< ") }); i >= 0 {
+			return one.at(i+1) + ": a merge conflict begins on this line: keep one of its two versions, and remove the markers <<<<<<<, ======= and >>>>>>>"
+		}
 		if offset, why, ok := reason.ByteOfYAML(one.err.Error()); ok && offset <= len(one.text) {
 			return one.at(1+bytes.Count(one.text[:offset], []byte("\n"))) + ": " + why
 		}
