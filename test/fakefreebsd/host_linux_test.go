@@ -4,6 +4,7 @@ package fakefreebsd
 
 import (
 	"fmt"
+	"net"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -77,6 +78,27 @@ func TestWrongs(t *testing.T) {
 	want := []string{"ifconfig epair1b mtu 1400 up arp", "pfctl -d", "pfctl -a satl -s nat", "without a ruleset", "epair1a destroyed while its other end epair1b is in the VNET of jail web"}
 	if !slices.EqualFunc(got, want, strings.Contains) {
 		t.Errorf("recorded %q, want %q", got, want)
+	}
+}
+
+// On a real host, a renaming either happens or does not.
+func TestToolIsKilledWhileItRenames(t *testing.T) {
+	nettest.Require(t)
+	f := Install(t)
+	for _, line := range []string{"epair7 create", "epair7a name renamed"} {
+		if _, err := f.Run("ifconfig", strings.Fields(line)...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f.Change(func(w *world.World) {
+		l := w.Link("", "renamed")
+		l.Name, l.NextName = "epair7a", "renamed"
+	})
+	if _, err := f.Run("ifconfig", "epair7a", "destroy"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := net.InterfaceByName("renamed"); err == nil {
+		t.Error("the interface is left")
 	}
 }
 

@@ -68,6 +68,9 @@ func onLink(w *world.World, l *world.Link, f func(h *netlink.Handle, link netlin
 		name = "lo"
 	}
 	link, err := h.LinkByName(name)
+	if errors.As(err, new(netlink.LinkNotFoundError)) && l.NextName != "" {
+		link, err = h.LinkByName(l.NextName)
+	}
 	if err != nil {
 		return err
 	}
@@ -93,7 +96,14 @@ func setState(w *world.World, l *world.Link) error {
 }
 
 func rename(c *call, l *world.Link, name string) error {
-	err := onLink(c.w, l, func(h *netlink.Handle, link netlink.Link) error { return h.LinkSetName(link, name) })
+	err := onLink(c.w, l, func(h *netlink.Handle, link netlink.Link) error {
+		l.NextName = name
+		if err := c.w.Save(); err != nil {
+			return err
+		}
+		l.NextName = ""
+		return h.LinkSetName(link, name)
+	})
 	if err == nil {
 		l.Name = name
 		c.printf("%s\n", name)

@@ -80,6 +80,7 @@ type Jail struct {
 // Link is an interface.
 type Link struct {
 	Name        string
+	NextName    string // the name that it may have in Linux, because a tool was killed while it renamed it
 	Kind        string // "lo", "ether", "bridge", "epair", "vxlan"
 	Unit        int    // the number in the original name of a bridge, epair or vxlan
 	Jail        string // whose VNET it is in, "" for the host
