@@ -98,6 +98,7 @@ func awaitOutlasts(d *harness.Daemon, id string) (output string) {
 func expectOnlyTask(d *harness.Daemon, service, id string) {
 	d.T.Helper()
 	d.AwaitHealth(2*time.Minute, id, container.Healthy)
+	d.AwaitTask(time.Minute, service, "running", isRunning) // the manager hears of it after the node
 	if tasks := d.Tasks(service); len(tasks) != 1 || !isRunning(tasks[0]) {
 		d.T.Errorf("tasks of %s: %+v, want only the first", service, tasks)
 	}
