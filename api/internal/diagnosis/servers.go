@@ -103,7 +103,7 @@ func (in Input) readServers(tx store.ReadTx) (found []server) {
 		}
 		s := server{
 			key:     replica.Task{Stack: stack, Service: other.Spec.Annotations.Name, Key: labels[replica.LabelKey]}.FileKey(),
-			service: other, apart: !shareNetwork(&in.Service.Spec, &other.Spec),
+			service: other, apart: !shareNetwork(in.Service, other),
 		}
 		tasks := storepeek.TasksOf(tx, other.ID)
 		if i := slices.IndexFunc(tasks, in.serves); i >= 0 {
@@ -115,8 +115,6 @@ func (in Input) readServers(tx store.ReadTx) (found []server) {
 	return found
 }
 
-func shareNetwork(a, b *api.ServiceSpec) bool {
-	return slices.ContainsFunc(a.Task.Networks, func(n *api.NetworkAttachmentConfig) bool {
-		return slices.ContainsFunc(b.Task.Networks, func(m *api.NetworkAttachmentConfig) bool { return m.Target == n.Target })
-	})
+func shareNetwork(a, b *api.Service) bool {
+	return slices.ContainsFunc(a.Spec.Task.Networks, func(n *api.NetworkAttachmentConfig) bool { return isIn(b, n.Target) })
 }

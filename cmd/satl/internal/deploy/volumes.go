@@ -105,8 +105,12 @@ type Removed struct {
 
 // ownsUnnamed reports whether a volume is an unnamed one that goes with its service.
 func (r Removed) ownsUnnamed(v satl.Volume) bool {
+	return slices.ContainsFunc(r.WithVolumes, func(s swarm.Service) bool { return isUnnamedOf(s, v) })
+}
+
+func isUnnamedOf(s swarm.Service, v satl.Volume) bool {
 	id := replica.ClaimIn(v.Labels).Replica
-	return id != "" && slices.ContainsFunc(r.WithVolumes, func(s swarm.Service) bool { return replica.In(s.Spec.Labels) == id })
+	return id != "" && replica.In(s.Spec.Labels) == id
 }
 
 // WarnOfLeftData names the unnamed volumes in which removed services have left data. Their next deploy gets new ones.
@@ -121,7 +125,7 @@ func (d Daemon) WarnOfLeftData(ctx context.Context, removed []swarm.Service) {
 	}
 	for _, s := range removed {
 		for _, v := range volumes {
-			if (Removed{WithVolumes: []swarm.Service{s}}).ownsUnnamed(v) {
+			if isUnnamedOf(s, v) {
 				d.warn("the next deploy of service %s starts without its files in %s, because they are in an unnamed volume. To keep them, "+
 					"mount a named volume there, and first fill it with `satl volume clone %s NAME`", s.Spec.Name, replica.ClaimIn(v.Labels).Target, v.Name)
 			}
