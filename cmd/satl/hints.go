@@ -29,17 +29,14 @@ type hint func(ctx context.Context, args []string, err error) string
 func addHints(root *cobra.Command, docker command.Cli) {
 	add := func(h hint, paths ...string) {
 		for _, path := range paths {
-			c := cmdtree.Find(root, path)
-			run := c.RunE
-			c.RunE = func(cmd *cobra.Command, args []string) error {
-				err := run(cmd, args)
+			cmdtree.OnError(cmdtree.Find(root, path), func(cmd *cobra.Command, args []string, err error) error {
 				if exit.ErrorText(err) == "" {
 					return err
 				}
 				ctx, cancel := context.WithTimeout(cmd.Context(), hintTimeout)
 				defer cancel()
 				return withHint(err, h(ctx, args, err))
-			}
+			})
 		}
 	}
 	add(usersHint(docker, imageUse), "rmi", "image rm")

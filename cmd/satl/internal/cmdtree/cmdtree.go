@@ -68,3 +68,14 @@ func IsSet(cmd *cobra.Command, flag string) bool {
 	set, err := cmd.Flags().GetBool(flag)
 	return err == nil && set
 }
+
+// OnError lets a function replace each error of a command.
+func OnError(c *cobra.Command, handle func(cmd *cobra.Command, args []string, err error) error) {
+	run := c.RunE
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := run(cmd, args); err != nil {
+			return handle(cmd, args, err)
+		}
+		return nil
+	}
+}

@@ -25,10 +25,7 @@ var forServices = map[string]bool{"logs": true, "exec": true, "top": false, "sta
 func HintAtServices(root *cobra.Command, docker command.Cli) {
 	for verb := range forServices {
 		for _, path := range []string{verb, "container " + verb} {
-			c := cmdtree.Find(root, path)
-			run := c.RunE
-			c.RunE = func(cmd *cobra.Command, args []string) error {
-				err := run(cmd, args)
+			cmdtree.OnError(cmdtree.Find(root, path), func(cmd *cobra.Command, args []string, err error) error {
 				if !errdefs.IsNotFound(err) {
 					return err
 				}
@@ -36,7 +33,7 @@ func HintAtServices(root *cobra.Command, docker command.Cli) {
 					return fmt.Errorf("%w\n%s", err, hint)
 				}
 				return err
-			}
+			})
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"satld/cmd/satl/compose"
+	"satld/cmd/satl/internal/cmdtree"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/deployment"
 	"satld/cmd/satl/internal/lifecycle"
@@ -54,14 +55,12 @@ func hintAtProjects(ctx context.Context, docker command.Cli, source *compose.Sou
 // hintAtOptions makes `run` or `exec` explain a failure after one of its options was put behind the service. It refuses
 // nothing, because an entrypoint may have an option of the same name.
 func hintAtOptions(docker command.Cli, c *cobra.Command) *cobra.Command {
-	run := c.RunE
-	c.RunE = func(cmd *cobra.Command, args []string) error {
-		err := run(cmd, args)
-		if err != nil && len(args) > 1 && isOption(cmd, args[1]) {
+	cmdtree.OnError(c, func(cmd *cobra.Command, args []string, err error) error {
+		if len(args) > 1 && isOption(cmd, args[1]) {
 			output.PrintLine(docker.Err(), "%s is read as part of the command. Options of satl go before the service: satl compose %s [OPTIONS] %s COMMAND", args[1], cmd.Name(), args[0])
 		}
 		return err
-	}
+	})
 	return c
 }
 
