@@ -37,7 +37,7 @@ func repeatsEntrypoint(c *swarm.ContainerSpec, entrypoint []string) bool {
 	return len(c.Command) == 0 && len(c.Args) > 0 && len(entrypoint) == 1 && path.Base(entrypoint[0]) == path.Base(c.Args[0])
 }
 
-// transientDirs are volumes of images in which nobody expects files to last.
+// transientDirs hold temporary files, so they need no mount even if an image declares them as volumes.
 var transientDirs = []string{"/tmp", "/run", "/var/run", "/var/tmp", "/var/cache", "/var/log"}
 
 // missesData finds a mount that was probably meant for a volume of the image, if none of those has a mount.
