@@ -27,7 +27,14 @@ func (r *Redirector) blockedPorts(ctx context.Context) (string, error) {
 	paths := newClientPaths(contents{r.written.rules, r.host})
 	var ports []string
 	var first firewall.PFBlock
-	for _, p := range poolsOf(r.written.rules) {
+	for i := range r.written.rules.Pools {
+		if ctx.Err() != nil { // a change waits for the audit
+			return "", ctx.Err()
+		}
+		p := newPool(r.written.rules.Pools[i : i+1])
+		if p.HostIP.IsLoopback() {
+			continue
+		}
 		if p.Key().IPv6() && p.Key().AnyHost() {
 			continue // ports are published over IPv6 unasked, and many hosts close all of it
 		}

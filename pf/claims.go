@@ -41,14 +41,37 @@ func (r *Redirector) Yields(proto string, at netip.AddrPort) bool {
 	})
 }
 
-// placed returns a copy of the pool for each destination of its rules.
+// placed returns a copy of the pool for each destination of its rules. It divides a range where a claim begins or ends.
+func (h hostConfig) placed(whole pool) (all []pool) {
+	starts := []uint16{whole.first}
+	for _, c := range h.ports.Claims {
+		for _, edge := range []int{int(c.First), int(c.Last) + 1} {
+			if c.Covers(whole.Proto, c.First) && edge > int(whole.first) && edge <= int(whole.last) {
+				starts = append(starts, uint16(edge))
+			}
+		}
+	}
+	slices.Sort(starts)
+	starts = slices.Compact(starts)
+	for i, first := range starts {
+		p := whole
+		p.first = first
+		if i+1 < len(starts) {
+			p.last = starts[i+1] - 1
+		}
+		all = append(all, h.destinations(p)...)
+	}
+	return all
+}
+
+// destinations is placed for a pool whose ports all have the same claims.
 //
 // "(self)" is the host's current addresses (pf.conf(5)). Any other address may be that of a jail on a bridge whose
 // packets pf sees. A "no rdr" rule cannot make the exceptions: on FreeBSD 14 it would also end the search for the
 // neighbour's own redirect.
-func (h hostConfig) placed(p pool) (all []pool) {
+func (h hostConfig) destinations(p pool) (all []pool) {
 	k := p.Key()
-	share := h.ports.Share(k.Proto, k.Published, k.HostIP)
+	share := h.ports.Share(k.Proto, p.first, k.HostIP)
 	if k.AnyHost() && !share.Yields() {
 		p.to = "(self)"
 		return []pool{p}
@@ -70,7 +93,7 @@ func (p pool) clients(tables *strings.Builder) string {
 		entries = append(entries, prefix.String())
 	}
 	list := strings.Join(entries, ", ")
-	sum := sha256.Sum256([]byte(p.closedTable() + p.to))
+	sum := sha256.Sum256([]byte(p.closedTable() + p.to + " " + p.published()))
 	name := fmt.Sprintf("satl_o_%x", sum[:8])
 	fmt.Fprintf(tables, "table <%s> const { %s }\n", name, list)
 	return "! <" + name + ">"

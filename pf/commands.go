@@ -97,8 +97,10 @@ func withoutCommonPools(old, now contents) (a, b redirect.Rules) {
 		return a, b // the rules of every pool depend on these
 	}
 	onlyA, onlyB := redirect.Differing(a, b)
-	a.Pools, a.Virtual.Pools = onlyA.Pools, onlyA.Virtual.Pools
-	b.Pools, b.Virtual.Pools = onlyB.Pools, onlyB.Virtual.Pools
+	a.Virtual.Pools, b.Virtual.Pools = onlyA.Virtual.Pools, onlyB.Virtual.Pools
+	if sameRanges(a.Pools, b.Pools) { // a part of a range would look like another range
+		a.Pools, b.Pools = onlyA.Pools, onlyB.Pools
+	}
 	return a, b
 }
 

@@ -7,8 +7,8 @@
 // the operator's pf.conf must have lines that evaluate the anchors, and New fails if one is
 // missing.
 //
-// For each published port and address family there is a rule, whose text does not depend on the endpoints,
-// and a table of the endpoints. When they change, the entries of the table are replaced in
+// For each published port or range of ports, and each address family, there is a rule and a table of the
+// endpoints. The rule's text does not depend on these. When they change, the entries of the table are replaced in
 // one step. Rules need no separate check: pfctl(8) checks a text before it loads it, and
 // loads it in one transaction.
 //

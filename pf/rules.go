@@ -39,7 +39,7 @@ func hasIPv6(subnets []redirect.Subnet) bool {
 	return slices.ContainsFunc(subnets, func(s redirect.Subnet) bool { return s.Prefix.Addr().Is6() })
 }
 
-// pool is a published port in pf: a rule and two tables. The first table has the addresses
+// pool is a published port, or a range of them, in pf: a rule and two tables. The first table has the addresses
 // of the endpoints. The second one, the closed table, turns the rule off while there are
 // no endpoints: it then matches every address.
 //
@@ -52,19 +52,24 @@ func hasIPv6(subnets []redirect.Subnet) bool {
 // endpoints differ in it. newPool then uses those with the most common port, or with the
 // smallest one on a tie.
 type pool struct {
-	redirect.Pool
-	target uint16
-	addrs  []string
-	to     string         // the destination that its rules match, see hostConfig.placed
-	except []netip.Prefix // the clients that another redirect keeps there
+	redirect.Pool // that of the first port, which names the tables
+
+	target      uint16 // of the first port
+	shifts      bool   // each further port has the next target
+	addrs       []string
+	first, last uint16         // the ports that its rules match, see hostConfig.placed
+	to          string         // the destination that they match
+	except      []netip.Prefix // the clients that another redirect keeps there
 }
 
-func newPool(p redirect.Pool) pool {
+// newPool returns the pool of one of the runs.
+func newPool(run []redirect.Pool) pool {
+	p, last := run[0], run[len(run)-1]
 	count := make(map[uint16]int)
 	for _, e := range p.Endpoints {
 		count[e.Port()]++
 	}
-	out := pool{Pool: p}
+	out := pool{Pool: p, first: p.Published, last: last.Published, shifts: last.Target != p.Target}
 	for port, n := range count {
 		if d := cmp.Or(cmp.Compare(n, count[out.target]), -cmp.Compare(port, out.target)); out.target == 0 || d > 0 {
 			out.target = port
@@ -83,9 +88,9 @@ func newPool(p redirect.Pool) pool {
 // this depends on the endpoints: pf cannot redirect to those that have only an IPv4 address.
 func (p pool) forwarded() bool { return p.ProxyProtocol || p.Proxied() }
 
-// match returns the part of a rule that selects packets from a source to the published port.
+// match returns the part of a rule that selects packets from a source to the published ports.
 func (p pool) match(from string) string {
-	return fmt.Sprintf("%s proto %s from %s to %s port %d", family(p.HostIP), p.Proto, from, p.to, p.Published)
+	return fmt.Sprintf("%s proto %s from %s to %s port %s", family(p.HostIP), p.Proto, from, p.to, p.published())
 }
 
 // table returns the name of the table with the addresses, such as satl_p8080_tcp_80.
@@ -127,9 +132,9 @@ func (p pool) closedEntries() []string {
 // outside must not reach them, and pf redirects no others.
 func poolsOf(r redirect.Rules) []pool {
 	var out []pool
-	for _, p := range r.Normalise().SpecificFirst() {
-		if !p.HostIP.IsLoopback() {
-			out = append(out, newPool(p))
+	for run := range runs(r.Normalise().SpecificFirst()) {
+		if !run[0].HostIP.IsLoopback() {
+			out = append(out, newPool(run))
 		}
 	}
 	return out
@@ -223,7 +228,7 @@ func rdrText(r redirect.Rules, host hostConfig, what extent) string {
 	}
 	dns := func(p pool) {
 		for _, s := range ipv4.Subnets {
-			if p.Published == 53 && !p.Key().IPv6() && (p.Key().AnyHost() || p.HostIP == s.Gateway()) {
+			if p.covers(53) && !p.Key().IPv6() && (p.Key().AnyHost() || p.HostIP == s.Gateway()) {
 				fmt.Fprintf(&filter, "pass in quick on %s inet proto %s from %s to %s port 53\n", s.Bridge, p.Proto, s.Prefix, s.Gateway())
 			}
 		}
@@ -244,7 +249,7 @@ func rdrText(r redirect.Rules, host hostConfig, what extent) string {
 			}
 			clients := p.clients(&tables)
 			fmt.Fprintf(&translation, "no rdr %s\n", p.match("<"+p.closedTable()+">"))
-			fmt.Fprintf(&translation, "%s %s%s tag %s -> <%s> port %d round-robin\n", action, on, p.match(clients), tag, p.table(), p.target)
+			fmt.Fprintf(&translation, "%s %s%s tag %s -> <%s> port %s round-robin\n", action, on, p.match(clients), tag, p.table(), p.targets())
 			// Packets that were not redirected are refused.
 			fmt.Fprintf(&filter, "block return in quick on ! lo0 %s\n", p.match(clients))
 		}

@@ -3,11 +3,9 @@
 package fakefreebsd
 
 import (
-	"cmp"
 	"net"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 
 	"satld/test/fakefreebsd/pfconf"
@@ -200,8 +198,7 @@ func translate(w *world.World, p pfconf.Packet) (v Verdict, passed bool) {
 		return Verdict{Dropped: w.Knobs.Release >= 15}, false
 	}
 	t.Next++
-	port := cmp.Or(r.TargetPort, strconv.Itoa(int(p.To.Port())))
-	return Verdict{Backend: netip.MustParseAddrPort(net.JoinHostPort(t.Addrs[t.Next%len(t.Addrs)], port))}, r.Action == "rdr pass"
+	return Verdict{Backend: netip.AddrPortFrom(netip.MustParseAddr(t.Addrs[t.Next%len(t.Addrs)]), r.Redirect(p.To.Port()))}, r.Action == "rdr pass"
 }
 
 // filter applies the first matching quick rule for arriving packets. It sees a redirected one with its tag and its backend.

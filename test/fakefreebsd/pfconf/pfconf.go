@@ -60,7 +60,7 @@ var (
 		`(?: proto (tcp|udp|ipv6-icmp))? from ` + host + ` to ` + host + `(?: port (\d{1,5}(?::\d{1,5})?))?(?: (tag|tagged|! tagged) \w+)?` +
 		`(?: icmp6-type \{ neighbrsol, neighbradv \} no state)?` +
 		`(?: flags any keep state(?: \(sloppy(?:, tcp\.(?:closing|finwait|closed) \d+)*\))?)?` +
-		`(?: -> (<` + tableName + `>|\(` + iface + `(?::0)?\)|[\da-f:.]+)(?:(?: port (\d{1,5}))? round-robin| port \d{1,5}:\d{1,5})?)?$`)
+		`(?: -> (<` + tableName + `>|\(` + iface + `(?::0)?\)|[\da-f:.]+)(?:(?: port (\d{1,5}(?::\d{1,5})?))? round-robin| port \d{1,5}:\d{1,5})?)?$`)
 )
 
 func form(pattern string) func() *regexp.Regexp {
@@ -133,7 +133,7 @@ func (r Rule) check() error {
 	if r.Port != "" && r.Proto == "" {
 		return errors.New("port only applies to tcp/udp/sctp")
 	}
-	for _, port := range append(strings.Split(r.Port, ":"), r.TargetPort) {
+	for _, port := range append(strings.Split(r.Port, ":"), strings.Split(r.TargetPort, ":")...) {
 		if _, err := netip.ParseAddrPort("0.0.0.0:" + port); err != nil && port != "" {
 			return fmt.Errorf("unknown port %s", port)
 		}
@@ -199,6 +199,20 @@ func (r Rule) hasPort(port uint16) bool {
 	var first, last uint16
 	n, _ := fmt.Sscanf(r.Port, "%d:%d", &first, &last) // check has accepted it
 	return n == 0 || port >= first && port <= max(first, last)
+}
+
+// Redirect returns the port to which an rdr rule leads one that it matches, as pf_get_translation of sys/netpfil/pf/pf_lb.c does.
+func (r Rule) Redirect(port uint16) uint16 {
+	var from, first, last uint16
+	n, _ := fmt.Sscanf(r.TargetPort, "%d:%d", &first, &last) // check has accepted both
+	_, _ = fmt.Sscanf(r.Port, "%d", &from)
+	switch n {
+	case 0:
+		return port
+	case 1:
+		return first
+	}
+	return first + (port-from)%(last-first+1)
 }
 
 // holds reports whether a host specification matches an address. The most
