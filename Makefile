@@ -132,7 +132,7 @@ fuzz: setup
 	scripts/fuzz $(FUZZTIME)
 
 # The releases are built from the history of this repository, so a shallow clone is not enough.
-RELEASES ?= 9a80fcb 3095a71 c985597 08cc460 bf36332 a70d7a8
+RELEASES ?= 9a80fcb 3095a71 c985597 08cc460 bf36332 a70d7a8 5036306
 upgrade-test: setup
 	src=$$(mktemp -d) && trap 'rm -rf "$$src"' EXIT && for r in $(RELEASES); do \
 		out=$(ABS_BIN)/releases/$$r; dirs="$$dirs $$out"; \

@@ -142,6 +142,7 @@ func TestStateOfRelease(t *testing.T) {
 		n.checkRevisions()
 		n.checkHistory(dir)
 		n.checkProject(dir)
+		n.checkForum(dir)
 		sameContent(t, dir, "node", n.nodeContent(hasVolumes(t, dir)))
 	})
 }

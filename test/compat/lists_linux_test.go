@@ -93,7 +93,11 @@ func writeList(t *testing.T, dir, kind string, entries []string) {
 func recorded(t *testing.T, kind string) (entries []string) {
 	t.Helper()
 	for _, dir := range releases(t) {
-		list := readList(t, filepath.Join(dir, kind+".txt"))
+		file := filepath.Join(dir, kind+".txt")
+		if _, err := os.Stat(file); kind == "go" && os.IsNotExist(err) {
+			continue // releases from 0.7.0 on do not promise their Go names
+		}
+		list := readList(t, file)
 		if len(list) == 0 {
 			t.Fatalf("%s has no %s", dir, kind)
 		}

@@ -22,10 +22,8 @@ func TestRecord(t *testing.T) {
 	check(t, err)
 
 	t.Run("source", func(t *testing.T) {
-		platforms := s.platforms(t)
-		writeList(t, dir, "go", goNames(platforms))
 		writeList(t, dir, "labels", s.labels())
-		keys := configKeys(platforms[0])
+		keys := configKeys(s.platforms(t)[0])
 		for _, line := range keys {
 			if !readsKey(t, bin, line) {
 				t.Errorf("the release cannot read %s", line)
@@ -68,6 +66,9 @@ func recordData(n *node, dir string) {
 	}
 	if hasProject(t, dir) {
 		n.populateProject()
+	}
+	if hasForum(t, dir) {
+		n.populateForum()
 	}
 	writeList(t, dir, "cluster", n.clusterContent())
 

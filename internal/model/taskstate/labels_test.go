@@ -64,7 +64,7 @@ var releasedLabels = map[string]string{
 	// a70d7a8
 	"satl.placement.refusals": "34",
 	"satl.placement.in-place": "true",
-	// 0.7.0
+	// 5036306
 	"satl.restart.lasted":     "true",
 	"satl.restart.excused-by": "migrate",
 	"satl.rollout.replaces":   "old",

@@ -6,7 +6,7 @@ package release
 import "runtime/debug"
 
 // Version is the number of the release that this tree is, or will become. The Makefile reads it.
-const Version = "0.7.0"
+const Version = "0.8.0"
 
 // Setting returns what Go has recorded of the build, such as vcs.time, or "".
 func Setting(key string) string {
