@@ -18,17 +18,29 @@ import (
 	"satld/api/satl"
 )
 
-// API sends a GET request for a path such as /satl/v1/status to a daemon, and decodes the response into out.
-// The error for status 404 is an errdefs.ErrNotFound.
-type API func(ctx context.Context, path string, out any) error
+// API sends a request for a path such as /satl/v1/status to a daemon, and decodes the response into out. It is a GET,
+// unless there is a body to POST. The error for status 404 is an errdefs.ErrNotFound.
+type API func(ctx context.Context, path string, body, out any) error
+
+func (d *dashboard) get(ctx context.Context, path string, out any) error {
+	return d.API(ctx, path, nil, out)
+}
 
 // InProcess returns the API that a handler serves.
 func InProcess(h http.Handler) API {
-	return func(ctx context.Context, path string, out any) error {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, path, http.NoBody) //nolint:gosec // it is sent nowhere
+	return func(ctx context.Context, path string, body, out any) error {
+		method, data := http.MethodGet, new(bytes.Buffer)
+		if body != nil {
+			method = http.MethodPost
+			if err := json.NewEncoder(data).Encode(body); err != nil {
+				return err
+			}
+		}
+		req, err := http.NewRequestWithContext(ctx, method, path, data) //nolint:gosec // it is sent nowhere
 		if err != nil {
 			return err
 		}
+		req.Header.Set("Content-Type", "application/json")
 		w := &recorder{header: http.Header{}, status: http.StatusOK}
 		h.ServeHTTP(w, req)
 		if err := ctx.Err(); err != nil {
@@ -65,7 +77,7 @@ func (d *dashboard) status(ctx context.Context, query string) (s satl.Status, er
 			return s, err
 		}
 	}
-	err = d.API(ctx, "/satl/v1/status"+query, &s)
+	err = d.get(ctx, "/satl/v1/status"+query, &s)
 	refused := err != nil && !errdefs.IsNotFound(err)
 	if d.refused.Store(refused); refused {
 		return s, cmp.Or(d.checkRole(ctx), err)
@@ -76,7 +88,7 @@ func (d *dashboard) status(ctx context.Context, query string) (s satl.Status, er
 // checkRole returns a notice if the node is no working manager.
 func (d *dashboard) checkRole(ctx context.Context) error {
 	var info struct{ Swarm swarm.Info }
-	if err := d.API(ctx, "/info", &info); err != nil {
+	if err := d.get(ctx, "/info", &info); err != nil {
 		return err
 	}
 	switch s := info.Swarm; {

@@ -69,7 +69,7 @@ func (d *dashboard) availability(ctx context.Context, window timeline.Window, se
 		a.Choices = append(a.Choices, choice{w.Title, pageURL(service, w), w == window})
 	}
 	var all satl.Availability
-	switch err := d.API(ctx, "/satl/v1/availability?"+pastQuery(window, service), &all); {
+	switch err := d.get(ctx, "/satl/v1/availability?"+pastQuery(window, service), &all); {
 	case errdefs.IsNotFound(err):
 		a.Warnings = []string{"this release of satld does not tell when services were up"}
 		return a

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package dashboard serves read-only web pages about services. It renders what GET requests to the API
-// return, so the daemon and the client can both serve it.
+// Package dashboard serves read-only web pages about services. It renders what the API
+// returns, so the daemon and the client can both serve it.
 //
 // Rules: docs/reference/dashboard.md.
 package dashboard
@@ -37,8 +37,11 @@ var files embed.FS
 // Config holds the settings of a dashboard.
 type Config struct {
 	API API
-	// Password protects all pages, which then also show containers' logs. It may be empty.
+	// Password protects all pages. Without it or a Token, they show no text that a task wrote.
 	Password string
+	// Token protects all pages by being the first element of their path. A cookie would also be sent to
+	// the other ports of the host, where other users can listen.
+	Token string
 	// Hosts are the names under which it may be read on loopback, besides localhost and IP addresses.
 	Hosts []string
 }
@@ -63,7 +66,7 @@ func New(cfg Config) http.Handler {
 		w.Header().Set("Cache-Control", "private, max-age=86400")
 		http.ServeFileFS(w, r, files, "assets/"+r.PathValue("file")) //nolint:gosec // embedded files; it refuses ".."
 	})
-	return cfg.guard(gzhttp.GzipHandler(mux))
+	return cfg.guard(cfg.belowToken(gzhttp.GzipHandler(mux)))
 }
 
 // page is the data of a template.

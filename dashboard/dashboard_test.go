@@ -43,6 +43,8 @@ func (d *daemon) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err, failed := answer.(error); failed {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		answer = map[string]string{"message": err.Error()}
+	} else if secret, isSecret := answer.(secretContent); isSecret {
+		answer = secret.find(r)
 	} else if !ok || r.Method != http.MethodGet {
 		w.WriteHeader(http.StatusNotFound)
 		answer = map[string]string{"message": "page not found"}
@@ -111,7 +113,7 @@ func TestOverview(t *testing.T) {
 		broken(satl.Problem{Cause: "nothing listens on 8080", Evidence: []string{"refused x 3"}, Advice: "Run `satl health`."}),
 		satl.Diagnosis{Name: "cart", Stack: "shop", State: satl.Updating, Summary: "rolling out", Rollout: &satl.Rollout{State: swarm.UpdateStateUpdating}},
 		rolledBack("recent", time.Minute), rolledBack("old", time.Hour),
-	).page(t, "/", "", http.StatusOK)
+	).page(t, "/", "pw", http.StatusOK)
 	reads(t, page, "2 of 4 services healthy", "Problems web down for 3 min · 0/2 serving nothing listens on 8080 refused x 3 Try Run satl health",
 		"Rollouts cart updating", "rolling out", "recent was rolled back", "Services", "shop 2 of 3 healthy", "Without a stack 0 of 1", "Nodes", "node1 ready")
 	if strings.Contains(page, "old was rolled back") {
@@ -176,7 +178,7 @@ func TestServicePage(t *testing.T) {
 		Step: 15 * time.Minute, Missing: []string{"node2 does not answer"},
 		Points: []satl.Point{{At: start}, {Passed: 999, Failed: 1, Latency: 4 * time.Millisecond}, {}, {Failed: 2, Latency: 2 * time.Millisecond, Usage: &satl.Usage{CPU: 0.25, Memory: 3 << 20}}},
 	}
-	page := d.page(t, "/service?name=web", "", http.StatusOK)
+	page := d.page(t, "/service?name=web", "pw", http.StatusOK)
 	reads(t, page, "web down for 3 min crashes", "0 of 2", "999 passed 3 failed", "node2 does not answer",
 		"latency 2.0 ms peak 4.0 ms", "CPU 25.0 %", "Memory 3 MiB", "web.2 not serving", "failed 0 s ago, in 1.0 ms HTTP 503", "web.1 serving")
 	for what, want := range map[string]string{"the one failure": `x="1.1" y="52" width=".8" height="12"`, "the gap": `d="M1 9L2 9M3 54L4 54"`} {
@@ -252,10 +254,12 @@ func TestRevisions(t *testing.T) {
 func quoting(output, console string) *daemon {
 	p := satl.Problem{Kind: satl.StartFails, Cause: "cannot be started: " + output, Evidence: []string{output}, Console: []string{console}, LastWords: console}
 	s := broken(p)
-	s.State, s.LastFailure, s.Rollout = satl.Degraded, &p, &satl.Rollout{Message: output}
+	s.State, s.LastFailure, s.Also, s.Rollout = satl.Degraded, &p, &p, &satl.Rollout{Message: output}
+	s.Notes = []satl.Note{{Kind: satl.OtherCause, Text: p.Cause}, {Kind: satl.Crashes, Text: p.Cause}}
 	d := newDaemon(s)
 	record := fmt.Sprintf(`{"detail": %[1]q, "gate": {"last": {"body": %[1]q}, "console": {"lines": [%q]}}}`, output, console)
-	d.answers["/satl/v1/services/id/health"] = satl.Health{Tasks: []satl.TaskHealth{{Why: "a " + output, Error: "b " + output, Log: []satl.Result{{Output: output}}}}}
+	d.answers["/satl/v1/services/id/health"] = satl.Health{Tasks: []satl.TaskHealth{{Why: "a " + output, Error: "b " + output, Log: []satl.Result{{Output: output}},
+		Readiness: &satl.TaskHealth{Log: []satl.Result{{Output: output}}}}}}
 	d.answers["/satl/v1/services/id/versions"] = satl.Versions{Versions: []satl.Version{
 		{State: "current", Update: &swarm.UpdateStatus{Message: output}, Reports: []satl.Report{{Record: json.RawMessage(record)}}},
 	}}
@@ -305,7 +309,7 @@ func TestPagesMaskCommandsGivenAsOneWord(t *testing.T) {
 			d := quoting(fmt.Sprintf("%s is one word: exec: %q: stat %[2]s: no such file", strings.Fields(line)[0], line), "")
 			d.answers["/tasks"] = []swarm.Task{{Spec: swarm.TaskSpec{ContainerSpec: &c}}}
 			for _, path := range pages {
-				if page := d.page(t, path, "", http.StatusOK); strings.Contains(page, "XYZZY") || !strings.Contains(page, "no such file") {
+				if page := d.page(t, path, "pw", http.StatusOK); strings.Contains(page, "XYZZY") || !strings.Contains(page, "no such file") {
 					t.Errorf("%+v: %s has the password, or lacks the error", c, path)
 				}
 			}
@@ -341,25 +345,6 @@ func TestOutputAfterARollback(t *testing.T) {
 		d.answers["/satl/v1/services/id/versions"] = satl.Versions{Versions: []satl.Version{{State: "earlier", Reports: []satl.Report{report, report}}}}
 		reads(t, get(h, "/service?name=web", "pw").Body.String(), "Last failure", "bad key [masked]", "It ended. 2 times", "bad key [masked]")
 	})
-}
-
-func TestMask(t *testing.T) {
-	for _, c := range []struct{ env, text, want string }{
-		{"A=hunter", "pw hunter, hunter.", "pw [masked], [masked]."},
-		{"A=8080", "port 8080", "port 8080"},
-		{"A=postgres://app:s3cret%21@db/shop", "postgres refuses s3cret!", "postgres refuses [masked]"},
-		{"A=0123456789abcdefghij", "cut: 0123456", "cut: [masked]"},
-		{"A=0123456789abcdefghij", "56789abcdefghij was cut", "[masked] was cut"},
-		{"A=first line\nsecond line", "second line", "[masked]"},
-		{"A=tab\there", "x tab here y", "x [masked] y"},
-		{"A=pässwört", "ä pässwört \x1b[2J", `ä [masked] \x1b[2J`},
-	} {
-		m := mask{pieces: map[string]bool{}, starts: map[string]bool{}}
-		m.addSpec(&swarm.ContainerSpec{Env: []string{c.env}})
-		if got := m.text(c.text); got != c.want {
-			t.Errorf("%q in %q: got %q, want %q", c.env, c.text, got, c.want)
-		}
-	}
 }
 
 func TestHostileTextStaysText(t *testing.T) {

@@ -47,6 +47,26 @@ func (c Config) guard(next http.Handler) http.Handler {
 	})
 }
 
+// belowToken serves next at /TOKEN/, if there is a token.
+func (c Config) belowToken(next http.Handler) http.Handler {
+	if c.Token == "" {
+		return next
+	}
+	root := "/" + c.Token
+	next = http.StripPrefix(root, next)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		token, _, hasPage := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+		switch {
+		case !sameSecret(token, c.Token):
+			http.Error(w, "open the whole address that `satl dashboard` has printed: it has a new token at each start", http.StatusForbidden)
+		case !hasPage: // the links of the pages are relative
+			http.Redirect(w, r, root+"/", http.StatusFound)
+		default:
+			next.ServeHTTP(w, r)
+		}
+	})
+}
+
 // foreign reports whether a request has reached loopback under an unknown name. Any web site can point its own
 // name there, and then read the response (DNS rebinding). It cannot do that with an IP address.
 func (c Config) foreign(r *http.Request) bool {
@@ -61,11 +81,15 @@ func (c Config) foreign(r *http.Request) bool {
 	return !same("localhost") && !slices.ContainsFunc(c.Hosts, same)
 }
 
-// authorized compares digests, so that the time does not tell the password's length either.
 func (c Config) authorized(r *http.Request) bool {
 	_, password, _ := r.BasicAuth()
-	got, want := sha256.Sum256([]byte(password)), sha256.Sum256([]byte(c.Password))
-	return c.Password == "" || subtle.ConstantTimeCompare(got[:], want[:]) == 1
+	return c.Password == "" || sameSecret(password, c.Password)
+}
+
+// sameSecret compares digests, so that the time does not tell the secret's length either.
+func sameSecret(given, secret string) bool {
+	got, want := sha256.Sum256([]byte(given)), sha256.Sum256([]byte(secret))
+	return subtle.ConstantTimeCompare(got[:], want[:]) == 1
 }
 
 // ReadPassword returns the password in a file: its only line, without spaces around it.

@@ -3,7 +3,6 @@
 package dashboard
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -34,19 +33,18 @@ type incident struct {
 	Causes           []string
 }
 
-// unquoted replaces the causes that may quote a task's command or error. The spec to mask them by may be gone.
-var unquoted = map[satl.ProblemKind]string{
-	satl.StartFails:    "cannot be started",
-	satl.ProbeCommand:  "its probe cannot run",
-	satl.Withdrawn:     "withdrawn from traffic",
-	satl.Waiting:       "waits for another service or a job",
-	satl.RolloutPaused: "the rollout is paused after a failure",
+// causeOf returns a cause that quotes no task. The spec to mask it by may be gone.
+func causeOf(c satl.Cause) string {
+	if c.Problem == satl.Waiting { // it may have the cause of a job
+		return "waits for another service or a job"
+	}
+	return unquoted(c.Problem, c.Text)
 }
 
 // incidents returns those of the named service, or for "" all. A deploy that has not failed is only a mark on its line.
 func (d *dashboard) incidents(ctx context.Context, window timeline.Window, service string) incidents {
 	var list satl.Incidents
-	switch err := d.API(ctx, "/satl/v1/incidents?"+pastQuery(window, service), &list); {
+	switch err := d.get(ctx, "/satl/v1/incidents?"+pastQuery(window, service), &list); {
 	case errdefs.IsNotFound(err): // an earlier release
 		return incidents{}
 	case err != nil:
@@ -60,7 +58,7 @@ func (d *dashboard) incidents(ctx context.Context, window timeline.Window, servi
 			Start: moment{in.Start, list.At}, Duration: in.Duration.Round(time.Second), Ongoing: in.End.IsZero(),
 		}
 		for _, c := range in.Causes {
-			shown.Causes = append(shown.Causes, cmp.Or(unquoted[c.Problem], c.Text))
+			shown.Causes = append(shown.Causes, causeOf(c))
 		}
 		section.Shown = append(section.Shown, shown)
 	}

@@ -5,37 +5,33 @@ package dashboard
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
 	"satld/internal/host/program"
 	"satld/internal/util/escape"
+	"satld/internal/util/redact"
 )
 
-const (
-	// shortestValue is the length from which values are masked. Shorter ones, such as "true" and "8080", are
-	// common in any text.
-	shortestValue = 6
-	// pieceLength is the length from which parts of a value are masked too, because quotes are cut off and
-	// split into lines.
-	pieceLength = 12
-	masked      = program.Masked
-	// maskLifetime only bounds the memory: a mask is valid until its service changes.
-	maskLifetime = 10 * time.Minute
-)
+// maskLifetime only bounds the memory: a mask is valid until its service changes.
+const maskLifetime = 10 * time.Minute
 
-// mask hides a service's environment in what its tasks have printed.
+// mask hides a service's environment and secrets, and the passwords of connection strings, in what its tasks have printed.
 type mask struct {
-	pieces map[string]bool // masked anywhere
-	starts map[string]bool // masked at the end of a text
-	tasks  map[string]bool // whose specs it covers, by ID
-	err    error           // why the environment is not known; all text is then withheld
+	values    redact.Values
+	secretIDs []string
+	secretsIn func(text string) []redact.Span // nil until withSecrets
+	tasks     map[string]bool                 // whose specs it covers, by ID
+	err       error                           // why the values are not known; all text is then withheld
 }
 
 // maskOf returns the mask for all specs of a service that the cluster still has.
@@ -46,14 +42,14 @@ func (d *dashboard) maskOf(ctx context.Context, s satl.Diagnosis) mask {
 	}
 	return d.masks.get(key, func() (mask, time.Duration) {
 		var service swarm.Service
-		if err := d.API(ctx, "/services/"+s.ID, &service); err != nil {
+		if err := d.get(ctx, "/services/"+s.ID, &service); err != nil {
 			return mask{err: err}, 0
 		}
 		var tasks []swarm.Task
-		if err := d.API(ctx, "/tasks?filters="+url.QueryEscape(`{"service":{"`+s.ID+`":true}}`), &tasks); err != nil {
+		if err := d.get(ctx, "/tasks?filters="+url.QueryEscape(`{"service":{"`+s.ID+`":true}}`), &tasks); err != nil {
 			return mask{err: err}, 0
 		}
-		m := mask{pieces: map[string]bool{}, starts: map[string]bool{}, tasks: map[string]bool{}}
+		m := mask{tasks: map[string]bool{}}
 		m.addSpec(service.Spec.TaskTemplate.ContainerSpec)
 		if service.PreviousSpec != nil {
 			m.addSpec(service.PreviousSpec.TaskTemplate.ContainerSpec)
@@ -66,22 +62,59 @@ func (d *dashboard) maskOf(ctx context.Context, s satl.Diagnosis) mask {
 	})
 }
 
-// addSpec adds the environment of a spec, which may be nil, the headers of its probe, and what errors quote of its commands.
-func (m mask) addSpec(c *swarm.ContainerSpec) {
+// withSecrets returns a mask that also hides secrets. Their content never leaves the managers, so it sends them
+// the texts that use passes through the mask, in one request.
+func (d *dashboard) withSecrets(ctx context.Context, m mask, use func(mask)) mask {
+	if len(m.secretIDs) == 0 {
+		return m
+	}
+	search, index := satl.SecretSearch{IDs: m.secretIDs}, map[string]int{}
+	m.secretsIn = func(text string) []redact.Span {
+		if _, listed := index[text]; !listed {
+			index[text] = len(search.Texts)
+			search.Texts = append(search.Texts, []byte(text))
+		}
+		return nil
+	}
+	use(m)
+	var found []satl.SecretQuotes
+	if len(search.Texts) > 0 {
+		m.err = d.API(ctx, "/satl/v1/secrets/find", search, &found)
+	}
+	if errdefs.IsNotFound(m.err) {
+		m.err = errors.New("this release of satld cannot mask secrets")
+	}
+	m.secretsIn = func(text string) (spans []redact.Span) {
+		i, listed := index[text]
+		if !listed || i >= len(found) {
+			return []redact.Span{{End: len(text)}} // nothing has checked it
+		}
+		for _, s := range found[i].Spans {
+			spans = append(spans, redact.Span(s))
+		}
+		return spans
+	}
+	return m
+}
+
+// addSpec adds the environment and the secrets of a spec, which may be nil, the headers of its probe, the passwords in its
+// commands, and what errors quote of these.
+func (m *mask) addSpec(c *swarm.ContainerSpec) {
 	if c == nil {
 		return
 	}
 	for _, variable := range c.Env {
 		_, value, _ := strings.Cut(variable, "=")
-		m.add(value)
-		if u, err := url.Parse(value); err == nil {
-			password, _ := u.User.Password()
-			m.add(password)
+		m.values.Add(value)
+	}
+	for _, s := range c.Secrets {
+		if !slices.Contains(m.secretIDs, s.SecretID) {
+			m.secretIDs = append(m.secretIDs, s.SecretID)
 		}
 	}
 	for name, value := range c.Labels {
 		if (strings.HasPrefix(name, "satl.health.") || strings.HasPrefix(name, "satl.ready.")) && strings.Contains(name, ".header.") {
-			m.add(value)
+			m.values.Add(value)
 		}
 		var argv []string
 		if strings.HasPrefix(name, "satl.") && json.Unmarshal([]byte(value), &argv) == nil {
@@ -90,14 +123,21 @@ func (m mask) addSpec(c *swarm.ContainerSpec) {
 	}
 	m.addProgram(c.Command)
 	m.addProgram(c.Args)
-	if h := c.Healthcheck; h != nil && len(h.Test) > 0 && h.Test[0] == "CMD" {
-		m.addProgram(h.Test[1:])
+	words := slices.Concat(c.Command, c.Args)
+	if h := c.Healthcheck; h != nil && len(h.Test) > 0 {
+		words = append(words, h.Test...)
+		if h.Test[0] == "CMD" {
+			m.addProgram(h.Test[1:])
+		}
+	}
+	for _, word := range words {
+		m.values.AddPasswords(word)
 	}
 }
 
 // addProgram adds the arguments and variables that a command has in the place of its program's name. The error of
 // the failed exec quotes that name.
-func (m mask) addProgram(argv []string) {
+func (m *mask) addProgram(argv []string) {
 	if len(argv) == 0 {
 		return
 	}
@@ -106,53 +146,30 @@ func (m mask) addProgram(argv []string) {
 	if rest == "" {
 		return
 	}
-	if len(rest) < shortestValue {
+	if len(rest) < redact.ShortestValue {
 		rest = name
 	}
 	quoted := strconv.Quote(rest) // as runc prints it
-	m.add(rest)
-	m.add(quoted[1 : len(quoted)-1])
+	m.values.Add(rest)
+	m.values.Add(quoted[1 : len(quoted)-1])
 	if strings.HasSuffix(head, "=") { // nodes up to 0.5.0 report the first word as the program
-		m.add(strings.Fields(name)[0])
-	}
-}
-
-// add adds each line of a value, also in the form in which diagnoses quote it.
-func (m mask) add(value string) {
-	for line := range strings.Lines(value + "\n" + escape.Line(value)) {
-		line = strings.TrimSpace(line)
-		n := min(len(line), pieceLength)
-		for i := 0; n >= shortestValue && i+n <= len(line); i++ {
-			m.pieces[line[i:i+n]] = true
-		}
-		for i := shortestValue; i < n; i++ {
-			m.starts[line[:i]] = true
-		}
+		m.values.Add(strings.Fields(name)[0])
 	}
 }
 
 // text returns a task's text without the values, and with its control characters escaped.
 func (m mask) text(text string) string {
-	if m.err != nil && text != "" {
-		return "(withheld, because the service's environment cannot be read: " + escape.Line(m.err.Error()) + ")"
+	if text = strings.TrimRight(text, " \t\r\n"); text == "" {
+		return ""
 	}
-	text = strings.TrimRight(text, " \t\r\n")
-	var out strings.Builder
-	hiddenTo := -1
-	for i := range len(text) {
-		for end := i + shortestValue; end <= min(i+pieceLength, len(text)); end++ {
-			if piece := text[i:end]; m.pieces[piece] || end == len(text) && m.starts[piece] {
-				if i > hiddenTo {
-					out.WriteString(masked)
-				}
-				hiddenTo = max(hiddenTo, end)
-			}
-		}
-		if i >= hiddenTo {
-			out.WriteByte(text[i])
-		}
+	if m.err != nil {
+		return "(withheld, because it cannot be masked: " + escape.Line(m.err.Error()) + ")"
 	}
-	return escape.Text(out.String())
+	spans := slices.Concat(m.values.Find(text), redact.Passwords(text))
+	if m.secretsIn != nil {
+		spans = append(spans, m.secretsIn(text)...)
+	}
+	return escape.Text(redact.Hide(text, spans, program.Masked))
 }
 
 func (m mask) lines(lines []string) (out []string) {

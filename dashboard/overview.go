@@ -97,11 +97,12 @@ func (d *dashboard) overview(ctx context.Context, window timeline.Window) (page,
 			to.More++
 			return
 		}
-		var q quoter
+		build := func(q quoter) diagnosis { return q.diagnosis(s, status.At) }
+		shown := build(quoter{})
 		if s.Problem != nil || s.LastFailure != nil {
-			q = d.quoterOf(ctx, s)
+			shown = quoted(ctx, d, s, build)
 		}
-		to.Shown = append(to.Shown, card{q.diagnosis(s, status.At), pageURL(s.Name, window)})
+		to.Shown = append(to.Shown, card{shown, pageURL(s.Name, window)})
 	}
 	counts, idle := make(map[satl.State]int), make(map[satl.Idle]int)
 	for _, s := range status.Services {

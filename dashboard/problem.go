@@ -3,31 +3,92 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/docker/docker/api/types/swarm"
+
 	"satld/api/satl"
+	"satld/internal/model/rolloutstate"
 )
 
 // quoter prepares what a service's tasks have printed for a page. Every such text passes through it.
 type quoter struct {
 	mask
-	logs bool // containers' logs may be shown
+	trusted bool // the viewer has a password or a token. Others get no text that a task wrote
+}
+
+// quoted returns what build makes with the quoter of a service. It may call build twice.
+func quoted[T any](ctx context.Context, d *dashboard, s satl.Diagnosis, build func(quoter) T) T {
+	q := quoter{d.maskOf(ctx, s), d.Password != "" || d.Token != ""}
+	if q.trusted {
+		q.mask = d.withSecrets(ctx, q.mask, func(m mask) { build(quoter{m, true}) })
+	}
+	return build(q)
 }
 
 // quote is the evidence of a failure, as it may be shown.
 type quote struct {
 	Evidence, Console []string
-	Locked            bool // there are log lines, but the dashboard has no password
+	Locked            bool // there is some, but the dashboard has no password
 	Forgotten         bool // the task's spec is gone, so its output cannot be masked
 }
 
 func (q quoter) quote(evidence, console []string) quote {
-	if !q.logs {
-		return quote{Evidence: q.lines(evidence), Locked: len(console) > 0}
+	if !q.trusted {
+		return quote{Locked: len(evidence)+len(console) > 0}
 	}
 	return quote{Evidence: q.lines(evidence), Console: q.lines(console)}
+}
+
+// output returns a text that may quote a task, or "" for a viewer that is not trusted.
+func (q quoter) output(text string) string {
+	if !q.trusted {
+		return ""
+	}
+	return q.text(text)
+}
+
+// rollout returns the message of an update. After a failure, that has the error of a task.
+func (q quoter) rollout(state swarm.UpdateState, message string) string {
+	if state == swarm.UpdateStateUpdating || state == swarm.UpdateStateCompleted {
+		return cmp.Or(q.text(message), string(state))
+	}
+	if s := rolloutstate.Parse(string(state), message); s.HeldByJob() { // the mask of this service does not fit the job's error
+		return q.text("update paused by job " + s.Job)
+	}
+	return cmp.Or(q.output(message), strings.ReplaceAll(string(state), "_", " "))
+}
+
+// The kinds of problems, by what their texts take from a task's output. Any other kind may quote it in its cause.
+var (
+	// observedKinds take nothing.
+	observedKinds = []satl.ProblemKind{
+		satl.Constraint, satl.Placement, satl.ImageMissing, satl.Pulling, satl.Waiting, satl.NodeLost, satl.OutOfMemory, satl.OpenFiles,
+		satl.ProbePort, satl.RequiredDown, satl.PortClosed, satl.PortTaken, satl.FirewallDrops, satl.AppUnhealthy, satl.ImageHealth,
+		satl.Overloaded, satl.NeverDue, satl.Overdue,
+	}
+	// advisedKinds have a cause in satld's own words, but their advice follows from the log.
+	advisedKinds = []satl.ProblemKind{satl.Exits, satl.ProbeFails, satl.NotReady}
+)
+
+// plainCauses stand for causes that may quote a task.
+var plainCauses = map[satl.ProblemKind]string{
+	satl.StartFails:    "cannot be started",
+	satl.ProbeCommand:  "its probe cannot run",
+	satl.Withdrawn:     "withdrawn from traffic",
+	satl.RolloutPaused: "the rollout is paused after a failure",
+}
+
+// unquoted returns a cause if it cannot quote a task, or else a vaguer one.
+func unquoted(kind satl.ProblemKind, cause string) string {
+	if kind == "" || slices.Contains(observedKinds, kind) || slices.Contains(advisedKinds, kind) {
+		return cause
+	}
+	return cmp.Or(plainCauses[kind], "has a problem of the kind "+string(kind))
 }
 
 // problem is a satl.Problem as it may be shown.
@@ -44,18 +105,21 @@ func (q quoter) problem(p *satl.Problem, now time.Time) *problem {
 	if p == nil {
 		return nil
 	}
-	shown := &problem{Cause: p.Cause, Advice: p.Advice, TaskID: p.TaskID, Task: p.Task, Node: p.Node, At: moment{p.At, now}, Quote: q.quote(p.Evidence, p.Console), Required: p.Required}
+	shown := &problem{Cause: p.Cause, Advice: p.Advice, TaskID: p.TaskID, Task: p.Task, Node: p.Node, At: moment{p.At, now}, Required: p.Required}
 	if p.Job != "" { // the mask of this service does not fit the job's output
-		shown.Cause, shown.Quote = "held back by job "+p.Job, quote{}
+		shown.Cause = "held back by job " + p.Job
 		return shown
 	}
+	shown.Quote = q.quote(p.Evidence, p.Console)
 	if p.LastWords != "" {
 		shown.LastWords = q.quote(nil, []string{p.LastWords}).Console
 	}
-	switch p.Kind {
-	case satl.Constraint, satl.ImageMissing, satl.Waiting, satl.NodeLost, satl.OutOfMemory, satl.ProbePort, satl.RequiredDown: // these quote no task
-	default:
+	switch {
+	case slices.Contains(observedKinds, p.Kind):
+	case q.trusted:
 		shown.Cause = q.text(p.Cause)
+	default:
+		shown.Cause, shown.Advice, shown.Quote.Locked = unquoted(p.Kind, p.Cause), "", true
 	}
 	return shown
 }
@@ -69,20 +133,32 @@ type diagnosis struct {
 	Notes                []satl.Note
 }
 
-func (d *dashboard) quoterOf(ctx context.Context, s satl.Diagnosis) quoter {
-	return quoter{d.maskOf(ctx, s), d.Password != ""}
-}
-
 func (q quoter) diagnosis(s satl.Diagnosis, now time.Time) diagnosis {
 	shown := diagnosis{s, moment{s.Since, now}, s.Summary, q.problem(s.Problem, now), q.problem(s.LastFailure, now), nil}
 	for _, n := range s.Notes {
-		n.Text = q.text(n.Text)
-		shown.Notes = append(shown.Notes, n)
+		shown.Notes = append(shown.Notes, q.note(n, s.Also, now))
 	}
 	if s.Problem != nil {
 		shown.Summary = strings.Replace(shown.Summary, s.Problem.Cause, shown.Problem.Cause, 1)
 	} else if s.LastFailure != nil {
 		shown.Summary = strings.Replace(shown.Summary, s.LastFailure.Cause, shown.LastFailure.Cause, 1)
 	}
+	if r := s.Rollout; r != nil && r.Message != "" {
+		shown.Summary = strings.Replace(shown.Summary, r.Message, q.rollout(r.State, r.Message), 1)
+	}
 	return shown
+}
+
+// note returns a note as it may be shown. Two kinds repeat the cause of a problem; other may be nil.
+func (q quoter) note(n satl.Note, other *satl.Problem, now time.Time) satl.Note {
+	switch {
+	case n.Kind == satl.OtherCause && other != nil:
+		shown := q.problem(other, now)
+		n.Text, n.Advice = "task "+other.Task+" has another problem: "+shown.Cause, shown.Advice
+	case n.Kind == satl.Crashes:
+		n.Text = cmp.Or(q.output(n.Text), "it keeps crashing")
+	default:
+		n.Text = q.text(n.Text)
+	}
+	return n
 }

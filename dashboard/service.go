@@ -33,6 +33,7 @@ type service struct {
 	Budget      satl.Budget
 	Probed      bool
 	FailingOpen bool
+	Locked      bool // the tasks are shown without their errors and output
 	Tasks       []task
 	MoreTasks   int
 
@@ -116,39 +117,45 @@ func (d *dashboard) service(ctx context.Context, name string, window timeline.Wi
 		wg       sync.WaitGroup
 	)
 	// Both wait for other nodes. More than two requests at a time would start ssh for each page.
-	wg.Go(func() { p.HourErr = d.API(ctx, path+"/history", &history) })
-	err = d.API(ctx, path+"/health", &health)
+	wg.Go(func() { p.HourErr = d.get(ctx, path+"/history", &history) })
+	err = d.get(ctx, path+"/health", &health)
 	wg.Wait()
 	if err != nil {
 		return nil, err
 	}
-	p.VersionsErr = d.API(ctx, path+"/versions", &versions)
+	p.VersionsErr = d.get(ctx, path+"/versions", &versions)
 	p.Availability, p.Incidents = d.availability(ctx, window, s.Name), d.incidents(ctx, window, s.Name)
 	p.Line = p.Availability.lineOf(s)
 
-	q := d.quoterOf(ctx, s)
-	p.Service, p.Hour = q.diagnosis(s, now), hourOf(history, now)
+	p.Hour = hourOf(history, now)
 	p.Budget, p.Probed, p.FailingOpen = health.Budget, health.Probed, health.FailingOpen
 	slices.SortStableFunc(health.Tasks, func(a, b satl.TaskHealth) int {
 		return cmp.Compare(slices.Index(satl.States, lookOfTask(a)), slices.Index(satl.States, lookOfTask(b)))
 	})
 	p.MoreTasks = max(0, len(health.Tasks)-mostTasks)
-	for _, t := range health.Tasks[:len(health.Tasks)-p.MoreTasks] {
-		p.Tasks = append(p.Tasks, q.task(t, now))
+	tasks := health.Tasks[:len(health.Tasks)-p.MoreTasks]
+	return quoted(ctx, d, s, func(q quoter) service { return p.withQuotes(q, s, tasks, versions, now) }), nil
+}
+
+// withQuotes returns the page with the sections that quote tasks.
+func (s service) withQuotes(q quoter, d satl.Diagnosis, tasks []satl.TaskHealth, versions satl.Versions, now time.Time) service {
+	s.Service, s.Locked = q.diagnosis(d, now), !q.trusted
+	for _, t := range tasks {
+		s.Tasks = append(s.Tasks, q.task(t, now))
 	}
 	for _, r := range slices.Backward(versions.Revisions) {
-		p.Revision = max(p.Revision, r.Number)
-		p.Versions = append(p.Versions, q.revision(r, versions.Versions, now))
+		s.Revision = max(s.Revision, r.Number)
+		s.Versions = append(s.Versions, q.revision(r, versions.Versions, now))
 	}
 	for _, v := range versions.Versions {
 		if v.Revision == 0 {
-			p.Versions = append(p.Versions, q.version(v, now))
+			s.Versions = append(s.Versions, q.version(v, now))
 		}
-		if last := p.Service.LastFailure; last != nil && q.forgotten(v) && slices.ContainsFunc(v.Reports, func(r satl.Report) bool { return r.TaskID == last.TaskID }) {
+		if last := s.Service.LastFailure; last != nil && q.forgotten(v) && slices.ContainsFunc(v.Reports, func(r satl.Report) bool { return r.TaskID == last.TaskID }) {
 			last.Quote = quote{Forgotten: true}
 		}
 	}
-	return p, nil
+	return s
 }
 
 func lookOfTask(t satl.TaskHealth) satl.State {
@@ -168,7 +175,7 @@ func lookOfTask(t satl.TaskHealth) satl.State {
 
 func (q quoter) task(t satl.TaskHealth, now time.Time) task {
 	shown := task{ID: t.ID, Name: t.Name, Node: t.Node, State: t.State, Verdict: t.Verdict, Look: lookOfTask(t), Since: moment{t.Since, now}, Serving: t.Serving, Canary: t.Canary, Standby: t.Standby}
-	if t.Standby {
+	if t.Standby || !q.trusted { // both quote the last probe
 		t.Why, t.Error = "", ""
 	}
 	if strings.Contains(t.Why, t.Error) {
@@ -186,7 +193,7 @@ func (q quoter) task(t satl.TaskHealth, now time.Time) task {
 			s.Name = "liveness"
 		}
 		for _, r := range p.Log {
-			s.Probes = append(s.Probes, probe{fmt.Sprint(t.ID, "-", s.Name, r.Start.UnixNano()), r.ExitCode == 0, moment{r.End, now}, r.End.Sub(r.Start), q.text(r.Output)})
+			s.Probes = append(s.Probes, probe{fmt.Sprint(t.ID, "-", s.Name, r.Start.UnixNano()), r.ExitCode == 0, moment{r.End, now}, r.End.Sub(r.Start), q.output(r.Output)})
 		}
 		if shown.Results = append(shown.Results, s); p.Passes > 0 {
 			shown.Notes = append(shown.Notes, fmt.Sprintf("%d of %d passes in a row until it returns", p.Passes, p.ReturnAfter))
@@ -223,7 +230,7 @@ func (q quoter) revision(r satl.Revision, versions []satl.Version, now time.Time
 func (q quoter) version(v satl.Version, now time.Time) version {
 	shown := version{ID: fmt.Sprint("version-", v.Version), Title: fmt.Sprint("Version ", v.Version), Running: v.Running, Image: v.Image, State: v.State, Failed: len(v.Reports)}
 	if v.Update != nil {
-		shown.Update = q.text(cmp.Or(v.Update.Message, string(v.Update.State)))
+		shown.Update = q.rollout(v.Update.State, v.Update.Message)
 	}
 	for _, r := range slices.Backward(v.Reports) {
 		var told struct { // docs/reference/api.md, "The record of a failed deploy"
@@ -236,7 +243,7 @@ func (q quoter) version(v satl.Version, now time.Time) version {
 		if err := json.Unmarshal(r.Record, &told); err != nil {
 			told.Detail = "The record cannot be read: " + err.Error()
 		}
-		rec := record{Times: 1, TaskID: r.TaskID, Node: r.Node, Detail: q.text(told.Detail), At: moment{r.At, now}, Quote: quote{Forgotten: true}}
+		rec := record{Times: 1, TaskID: r.TaskID, Node: r.Node, Detail: cmp.Or(q.output(told.Detail), "The task has failed."), At: moment{r.At, now}, Quote: quote{Forgotten: true}}
 		if last := len(shown.Records) - 1; last >= 0 && shown.Records[last].Detail == rec.Detail {
 			shown.Records[last].Times++
 			continue

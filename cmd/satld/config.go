@@ -158,7 +158,7 @@ func (c *Config) register(f *pflag.FlagSet) {
 	f.StringVar(&c.Redirect, "redirect", c.Redirect, "packet `filter` for published ports: nft (Linux), pf (FreeBSD) or off; pf-check checks the rules without loading them")
 	f.StringVar(&c.MetricsAddr, "metrics-addr", c.MetricsAddr, "serve Prometheus metrics and Go profiles on `host:port` (default: off)")
 	f.StringVar(&c.DashboardAddr, "dashboard-addr", c.DashboardAddr, "serve the read-only dashboard on `host:port` (default: off)")
-	f.StringVar(&c.DashboardPasswordFile, passwordFlag, c.DashboardPasswordFile, "`path` of a file with the dashboard's password; containers' logs are shown only with one (default: none)")
+	f.StringVar(&c.DashboardPasswordFile, passwordFlag, c.DashboardPasswordFile, "`path` of a file with the dashboard's password; the output and errors of tasks are shown only with one (default: none)")
 	f.StringVar(&c.AppsAddr, "apps-addr", c.AppsAddr, "serve the health of applications and published ports to load balancers on `host:port` (default: off)")
 	f.Var(&c.ShutdownTimeout, timeoutFlag, "`time` in which the node stops all containers when its machine shuts down")
 	f.Var(&c.ShutdownNotice, noticeFlag, "`time` that load balancers get to notice a shutdown before anything stops; at most half of --shutdown-timeout")

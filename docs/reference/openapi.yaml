@@ -517,6 +517,27 @@ paths:
                 $ref: '#/components/schemas/PortHealth'
         default:
           $ref: '#/components/responses/Error'
+  /secrets/find:
+    post:
+      operationId: findSecrets
+      tags: [secrets]
+      summary: Show where texts quote some secrets, in order to mask them
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/SecretSearch'
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: array
+                items: {$ref: '#/components/schemas/SecretQuotes'}
+        default:
+          $ref: '#/components/responses/Error'
   /secrets/match:
     post:
       operationId: matchSecrets
@@ -3120,6 +3141,23 @@ components:
           anyOf: [{type: string, contentEncoding: base64}, {type: "null"}]
         IDs:
           anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+    SecretQuotes:
+      type: object
+      description: SecretQuotes has the parts of a text that quote a secret, a line or a piece of it, or a password in it.
+      properties:
+        Spans:
+          type: array
+          description: they may overlap
+          items: {$ref: '#/components/schemas/Span'}
+    SecretSearch:
+      type: object
+      description: SecretSearch is the body of POST /satl/v1/secrets/find. The response has a SecretQuotes for each of the texts.
+      properties:
+        IDs:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+          description: of secrets. Those that do not exist are skipped
+        Texts:
+          anyOf: [{type: array, items: {type: string, contentEncoding: base64}}, {type: "null"}]
     Server:
       type: object
       description: Server is the other end of a task's connections.
@@ -3223,6 +3261,19 @@ components:
       type: string
       description: SpaceLevel is how short of space a disk is.
       enum: ["", low, full]
+    Span:
+      type: object
+      description: Span is a part of a text.
+      required: [Start, End]
+      properties:
+        End:
+          type: integer
+          format: int64
+          description: the offset after its last byte
+        Start:
+          type: integer
+          format: int64
+          description: the offset of its first byte
     Stack:
       type: object
       description: 'Stack is the body of POST /satl/v1/stacks/check: what `stack deploy` is about to create. Services refer to the networks by name.'

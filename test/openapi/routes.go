@@ -198,6 +198,10 @@ var routes = []route{
 		request: "POST /secrets/match", id: "matchSecrets", summary: "List those of some secrets that have a given content",
 		in: jsonOf[satl.SecretMatch](), status: 200, out: jsonOf[[]string](),
 	},
+	{
+		request: "POST /secrets/find", id: "findSecrets", summary: "Show where texts quote some secrets, in order to mask them",
+		in: jsonOf[satl.SecretSearch](), status: 200, out: jsonOf[[]satl.SecretQuotes](),
+	},
 
 	{
 		request: "POST /nodes/{node}/unready", id: "setNodeUnready", summary: "Withdraw all tasks of a node from traffic",

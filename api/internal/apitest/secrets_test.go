@@ -240,3 +240,18 @@ func TestSecretsAreMatchedByTheirData(t *testing.T) {
 		}
 	}
 }
+
+func TestSecretsAreFoundInTexts(t *testing.T) {
+	f := newFixture(t)
+	var secret struct{ ID string }
+	encode := func(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
+	spec := fmt.Sprintf(`{"Name":"dsn","Data":%q}`, encode("host=db password=hunter2\n"))
+	if err := json.Unmarshal([]byte(f.must(t, 201, "POST", "/secrets/create", spec)), &secret); err != nil {
+		t.Fatal(err)
+	}
+	request := fmt.Sprintf(`{"IDs":["removed",%q],"Texts":[%q,%q]}`, secret.ID, encode("all is well"), encode("\x00 hunter2 is wrong"))
+	const want = `[{},{"Spans":[{"Start":2,"End":9}]}]`
+	if got := strings.TrimSpace(f.must(t, 200, "POST", "/satl/v1/secrets/find", request)); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

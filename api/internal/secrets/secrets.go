@@ -32,6 +32,7 @@ func (h *Handler) Routes(r httpx.Router) {
 	secrets(h.Cluster.Control, h.Cluster).routes(r)
 	configs(h.Cluster.Control, h.Cluster).routes(r)
 	r.ManagersOnly().Post("/satl/v1/secrets/match", h.match)
+	r.WhileLoading().ManagersOnly().Post("/satl/v1/secrets/find", h.find) // it changes nothing, so it needs no leader
 }
 
 // payload serves secrets or configs, whose APIs differ mostly in their types. Stored is

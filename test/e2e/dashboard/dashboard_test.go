@@ -97,9 +97,12 @@ func TestDashboardInChromium(t *testing.T) {
 	addr := fmt.Sprintf("127.0.0.1:%d", 30002+harness.ProcessOffset()*10)
 	d := harness.Loaded(t, "--dashboard-addr", addr, "--node-name", "node"+hostile)
 	checkShownStates(d, b, "http://"+addr+"/")
-	d.Docker("service", "create", "-q", "-d", "--no-resolve-image", "--name", "web", "--label", "com.docker.stack.namespace=stack"+hostile,
+	secret := filepath.Join(t.TempDir(), "secret")
+	harness.WriteFile(t, secret, "hunter2-of-a-file\n")
+	d.Docker("secret", "create", "key", secret)
+	d.Docker("service", "create", "-q", "-d", "--no-resolve-image", "--name", "web", "--secret", "key", "--label", "com.docker.stack.namespace=stack"+hostile,
 		"--env", "TOKEN=hunter2hunter2", "--container-label", "satl.health.action=unroute", "--stop-grace-period", "0s",
-		"--health-cmd", `test ! -e /tmp/bad || { echo 'probe`+hostile+`' $TOKEN; exit 1; }`, "--health-interval", "500ms", "--health-timeout", "20s",
+		"--health-cmd", `test ! -e /tmp/bad || { echo 'probe`+hostile+`' $TOKEN $(cat /run/secrets/key); exit 1; }`, "--health-interval", "500ms", "--health-timeout", "20s",
 		"--health-retries", "1", "app:1", "sh", "-c", "echo from-the-log; exec sleep 1000")
 	d.Docker("service", "create", "-q", "-d", "--no-resolve-image", "--name", "spare", "--replicas", "0", "app:1")
 
@@ -111,7 +114,7 @@ func TestDashboardInChromium(t *testing.T) {
 	b.await("the link has the focus", `(window.link = document.activeElement).href.endsWith("name=web")`)
 
 	d.Docker("exec", "web.1", "touch", "/tmp/bad")
-	b.await("the page shows the failure", fmt.Sprintf(`text.includes("0 of 1 service healthy") && text.includes(%q)`, "probe"+hostile+" [masked]"))
+	b.await("the page shows the failure", `text.includes("0 of 1 service healthy") && text.includes("its probe fails")`)
 	b.await("the page, its filter and its focus have stayed", `window.notReloaded && !text.includes("spare") && document.activeElement === window.link`)
 	b.await("names stay text", fmt.Sprintf(`text.includes(%q) && text.includes(%q) && %s`, "stack"+hostile, "node"+hostile, staysText))
 
@@ -121,7 +124,7 @@ func TestDashboardInChromium(t *testing.T) {
 		getSelection().selectAllChildren(document.querySelector(".cause")), window.newest = document.querySelector(".probe")`)
 	b.await("another probe arrives", `document.querySelector(".probe") !== window.newest`)
 	b.await("both have stayed", `document.querySelector("#tasks details").open && String(getSelection()).includes("its probe fails")`)
-	b.await("there is no value and no log", `!/hunter2|from-the-log/.test(document.body.innerHTML) && `+staysText)
+	b.await("there is no text of the task", `!/hunter2|masked|from-the-log/.test(document.body.innerHTML) && `+staysText)
 
 	b.await("a hidden tab sends no request", `window.hiding ??= (async () => {
 		const realFetch = fetch
@@ -137,6 +140,14 @@ func TestDashboardInChromium(t *testing.T) {
 	b.await("a daemon that hangs makes the page stale", `/Stale\. Last updated \d+ s ago/.test(text)`)
 	d.Cmd.Process.Signal(syscall.SIGCONT)
 	b.await("the page is live again", `!text.includes("Stale")`)
+
+	address := satlDashboard(d)
+	b.do(chromedp.Navigate(address + "service?name=web"))
+	b.await("satl dashboard shows the output without the variable and the secret",
+		fmt.Sprintf(`text.includes(%q) && text.includes("from-the-log") && !/hunter2/.test(document.body.innerHTML) && %s`, "probe"+hostile+" [masked] [masked]", staysText))
+	b.await("the page is live", `text.includes("live") && !text.includes("Stale")`)
+	b.do(chromedp.Navigate(address + "../"))
+	b.await("there is nothing without the token", `text.startsWith("open the whole address")`)
 
 	password := filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(password, []byte("sesame\n"), 0o600); err != nil {

@@ -226,6 +226,7 @@ func (a checkedAPI) callStacks() {
 	a.call(200, "GET /stacks/shop/deploys/"+begun.ID, "")
 	a.call(400, "POST /stacks/shop/deploy", `{"Services": 1}`)
 	a.call(200, "POST /secrets/match", `{"IDs": ["none"], "Data": "eA=="}`)
+	a.call(200, "POST /secrets/find", `{"IDs": ["none"], "Texts": ["eA=="]}`)
 }
 
 func (a checkedAPI) callVolumes(otherNode string) {
