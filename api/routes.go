@@ -89,7 +89,7 @@ func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher)
 
 	r := httpx.NewRouter(gate, cfg.Version, log)
 	for _, h := range []interface{ Routes(httpx.Router) }{
-		&system.Machine{Ports: cfg.Ports, Shutdown: cfg.Shutdown, Progress: cfg.ShutdownProgress},
+		&system.Machine{Ports: cfg.Ports, Shutdown: cfg.Shutdown, Progress: cfg.ShutdownProgress, Reload: cfg.Reload},
 		svc, sys, ct, i, b, v, mon, lg, hooks, try, once, procs, // sys takes the OPTIONS requests of all later ones
 		&networks.Handler{Networks: cfg.NetworkOps, Joiner: joiner, Containers: cfg.Containers, Users: networkUsers, Admit: checker, Log: log},
 		&nodes.Handler{Cluster: c, Volumes: cfg.VolumeCatalog},

@@ -75,13 +75,6 @@ func (s *Server) ServeSocket(ctx context.Context, socket *Socket) error {
 // socket under a temporary name and renames it once its mode and group are set, so that it is
 // never accessible with others.
 func Listen(ctx context.Context, socket string, mode fs.FileMode, group string) (*Socket, error) {
-	gid := -1
-	if group != "" {
-		var err error
-		if gid, err = GroupID(group); err != nil {
-			return nil, fmt.Errorf("socket %s: %w", socket, err)
-		}
-	}
 	if err := os.MkdirAll(filepath.Dir(socket), 0o755); err != nil {
 		return nil, fmt.Errorf("create directory of socket %s: %w", socket, err)
 	}
@@ -99,24 +92,46 @@ func Listen(ctx context.Context, socket string, mode fs.FileMode, group string) 
 	}
 	ul := l.(*net.UnixListener)
 	ul.SetUnlinkOnClose(false)
-	if err := errors.Join(os.Chmod(temporary, mode), os.Chown(temporary, -1, gid), os.Rename(temporary, socket)); err != nil {
+	s := &Socket{listener: l, path: temporary}
+	if err := s.setUp(socket, mode, group); err != nil {
 		_ = l.Close()
 		_ = os.Remove(temporary)
 		return nil, fmt.Errorf("set up socket %s: %w", socket, err)
 	}
-	own, err := os.Lstat(socket)
-	if err != nil {
-		_ = l.Close()
-		return nil, fmt.Errorf("set up socket %s: %w", socket, err)
-	}
-	return &Socket{listener: l, path: socket, own: own}, nil
+	return s, nil
 }
 
 // Socket is the unix socket of the API.
 type Socket struct {
 	listener net.Listener
 	path     string
-	own      fs.FileInfo
+	own      fs.FileInfo // as it was created
+}
+
+// setUp gives a new socket its mode and group, and then its path.
+func (s *Socket) setUp(path string, mode fs.FileMode, group string) (err error) {
+	if s.own, err = os.Lstat(s.path); err != nil {
+		return err
+	}
+	if err := errors.Join(s.SetGroup(group), os.Chmod(s.path, mode)); err != nil {
+		return err
+	}
+	if err := os.Rename(s.path, path); err != nil {
+		return err
+	}
+	s.path = path
+	return nil
+}
+
+// SetGroup gives the socket a group, or for "" the one that it was created with. Open connections stay.
+func (s *Socket) SetGroup(group string) (err error) {
+	gid := int(s.own.Sys().(*syscall.Stat_t).Gid)
+	if group != "" {
+		if gid, err = GroupID(group); err != nil {
+			return err
+		}
+	}
+	return os.Lchown(s.path, -1, gid)
 }
 
 // Close closes the socket and removes its file, unless another daemon has replaced it.

@@ -73,6 +73,8 @@ type Config struct {
 	// Each may be nil.
 	Ports    *porthealth.Checker
 	Shutdown func(ctx context.Context, r shutdown.Request) error
+	// Reload applies the daemon's configuration again. It may be nil.
+	Reload func(ctx context.Context) error
 	// ShutdownProgress says how far that has come. It may be nil.
 	ShutdownProgress func() satl.ShutdownProgress
 

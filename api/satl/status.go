@@ -67,6 +67,7 @@ const (
 	FaultNetwork     FaultKind = "network"     // it cannot repair one
 	FaultRenewal     FaultKind = "renewal"     // it cannot renew its certificate
 	FaultSyslog      FaultKind = "syslog"      // the output of a container does not reach its server
+	FaultConfig      FaultKind = "config"      // it has not applied a change of its configuration
 	FaultHold        FaultKind = "hold"        // a hold of ZFS keeps it from freeing space
 )
 

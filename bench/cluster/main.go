@@ -57,7 +57,6 @@ func run(command string, args []string) error {
 	dir := flags.String("swarmkit", "", "state directory for SwarmKit's manager")
 	poll := flags.Duration("poll", peers.DefaultSettings().Interval, "for verdicts, the time between two polls of another worker")
 	rounds := flags.Int("rounds", 200, "number of verdicts")
-	flags.StringVar(&profiles.Addr, "metrics", "", "satld's --metrics-addr")
 	flags.StringVar(&profiles.Dir, "profiles", "", "directory for satld's profiles")
 	flags.IntVar(&w.nodes, "nodes", 20, "number of workers")
 	flags.IntVar(&w.services, "services", 20, "number of services")
@@ -65,6 +64,7 @@ func run(command string, args []string) error {
 	flags.DurationVar(&w.limit, "limit", 4*time.Minute, "time limit of each step")
 	flags.DurationVar(&w.rest, "rest", restTime, "how long the cluster is measured at rest")
 	_ = flags.Parse(args)
+	profiles.Socket = *socket
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if command == managerCommand {

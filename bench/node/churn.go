@@ -93,7 +93,7 @@ func (t *target) level(ctx context.Context, profiles profile.Daemon, pid int, na
 	if l.heap, err = liveHeap(ctx, profiles); err != nil {
 		return l, err
 	}
-	page, err := profiles.Get(ctx, "/metrics")
+	page, err := profiles.Metrics(ctx)
 	if err != nil {
 		return l, err
 	}
@@ -124,7 +124,7 @@ func (t *target) level(ctx context.Context, profiles profile.Daemon, pid int, na
 func liveHeap(ctx context.Context, profiles profile.Daemon) (mib float64, err error) {
 	var page []byte
 	for range 2 { // the first collection only ages the contents of pools
-		if page, err = profiles.Get(ctx, "/debug/pprof/heap?gc=1&debug=1"); err != nil {
+		if page, err = profiles.Profile(ctx, "heap?gc=1&debug=1"); err != nil {
 			return 0, err
 		}
 	}

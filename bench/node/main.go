@@ -55,6 +55,7 @@ func main() {
 	if *satld == "" {
 		log.Fatalf("%s: -satld is missing", os.Args[1])
 	}
+	profiles.Socket, _, _ = strings.Cut(*satld, "=")
 	ctx := context.Background()
 	switch os.Args[1] {
 	case "compare":

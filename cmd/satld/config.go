@@ -156,7 +156,7 @@ func (c *Config) register(f *pflag.FlagSet) {
 	f.StringVar(&c.OverlayPool, "overlay-pool", c.OverlayPool, "address range (`CIDR`) of overlay networks; only used at the first start, which creates the cluster (default: 10.0.0.0/8, or another if the host uses 10.89.0.0/16)")
 	f.IntVar(&c.MTU, "mtu", c.MTU, "MTU of the default network in `bytes` (default: that of the default route, at most 1500)")
 	f.StringVar(&c.Redirect, "redirect", c.Redirect, "packet `filter` for published ports: nft (Linux), pf (FreeBSD) or off; pf-check checks the rules without loading them")
-	f.StringVar(&c.MetricsAddr, "metrics-addr", c.MetricsAddr, "serve Prometheus metrics and Go profiles on `host:port` (default: off)")
+	f.StringVar(&c.MetricsAddr, "metrics-addr", c.MetricsAddr, "serve Prometheus metrics on `host:port` (default: off)")
 	f.StringVar(&c.DashboardAddr, "dashboard-addr", c.DashboardAddr, "serve the read-only dashboard on `host:port` (default: off)")
 	f.StringVar(&c.DashboardPasswordFile, passwordFlag, c.DashboardPasswordFile, "`path` of a file with the dashboard's password; the output and errors of tasks are shown only with one (default: none)")
 	f.StringVar(&c.AppsAddr, "apps-addr", c.AppsAddr, "serve the health of applications and published ports to load balancers on `host:port` (default: off)")
@@ -349,27 +349,27 @@ func (c Config) checkCluster() error {
 	return nil
 }
 
-// registries returns the client for image registries.
-func (c Config) registries() (*registries.Client, error) {
+// registries returns the settings for image registries.
+func (c Config) registries() (registries.Config, error) {
 	cfg := registries.Config{CertsDir: c.RegistryCerts}
 	if !filepath.IsAbs(c.RegistryCerts) || strings.ContainsRune(c.RegistryCerts, 0) {
-		return nil, invalid("registry-certs", c.RegistryCerts, "must be an absolute path")
+		return cfg, invalid("registry-certs", c.RegistryCerts, "must be an absolute path")
 	}
 	for _, text := range c.RegistryMirrors {
 		m, err := registries.ParseMirror(text)
 		if err != nil {
-			return nil, invalid("registry-mirrors", text, err.Error())
+			return cfg, invalid("registry-mirrors", text, err.Error())
 		}
 		cfg.Mirrors = append(cfg.Mirrors, m)
 	}
 	for _, text := range c.InsecureRegistries {
 		i, err := registries.ParseInsecure(text)
 		if err != nil {
-			return nil, invalid("insecure-registries", text, err.Error())
+			return cfg, invalid("insecure-registries", text, err.Error())
 		}
 		cfg.Insecure = append(cfg.Insecure, i)
 	}
-	return registries.New(cfg), nil
+	return cfg, nil
 }
 
 // keyRotation returns when the keys of encrypted networks are replaced.

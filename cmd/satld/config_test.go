@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -111,9 +110,6 @@ func TestNodeHealth(t *testing.T) {
 	}
 	if w := defaults("linux").NodeHealth.warning(); w != "" {
 		t.Errorf("warning %q of the defaults", w)
-	}
-	if keys := changedKeys(defaults("linux"), c); !slices.Equal(keys, []string{"node_health"}) {
-		t.Errorf("changed keys %v", keys)
 	}
 }
 

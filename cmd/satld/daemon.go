@@ -45,6 +45,7 @@ import (
 	"satld/internal/model/nodefault"
 	"satld/internal/model/shutdown"
 	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/internal/util/release"
 	"satld/network/wireguard"
 	"satld/swarmspec"
@@ -68,7 +69,11 @@ type daemon struct {
 	self     string // path of this program
 	systemd  notifySocket
 
-	dashboardPassword string
+	level          *slog.LevelVar // of log
+	reloader       *reloader
+	redescribe     chan struct{} // gets a value when this node's labels may have changed
+	shutdownLimits atomic.Pointer[shutdown.Limits]
+	servesApps     atomic.Bool
 
 	host     *host
 	socket   *api.Socket
@@ -111,17 +116,18 @@ type served struct {
 }
 
 // runDaemon runs satld until ctx ends. It leaves tasks, redirects and NAT in
-// place, so that clients do not notice a restart or an upgrade. reload handles
-// SIGHUP until its context ends.
-func runDaemon(ctx context.Context, cfg Config, log *slog.Logger, reload func(context.Context) error) (err error) {
+// place, so that clients do not notice a restart or an upgrade. read returns the
+// configuration again, for a reload.
+func runDaemon(ctx context.Context, cfg Config, logs *logs, read func() (Config, error), hup <-chan os.Signal) (err error) {
+	log := logs.Logger
 	slog.SetDefault(log)
 	begun, systemd := time.Now(), takeNotifySocket()
 	if err := checkAddresses(ctx, cfg); err != nil {
 		return err
 	}
-	password, err := cfg.dashboardPassword()
+	start, err := withPassword(cfg)
 	if err != nil {
-		return cfg.file.attribute(err)
+		return err
 	}
 	hostname := cfg.NodeName
 	if hostname == "" {
@@ -147,7 +153,10 @@ func runDaemon(ctx context.Context, cfg Config, log *slog.Logger, reload func(co
 	}
 	defer func() { err = errors.Join(err, socket.Close()) }()
 
-	d := &daemon{cfg: cfg, log: log, begun: begun, hostname: hostname, self: self, systemd: systemd, host: host, socket: socket, events: new(events.Log), dashboardPassword: password}
+	d := &daemon{cfg: cfg, log: log, begun: begun, hostname: hostname, self: self, systemd: systemd, host: host, socket: socket, events: new(events.Log)}
+	d.level, d.redescribe = logs.level, make(chan struct{}, 1)
+	d.reloader = newReloader(start, read, hup, d.redescribe, log)
+	d.shutdownLimits.Store(cfg.shutdownLimits())
 	d.checks = &recentFindings{check: d.findings, log: log}
 	d.openTraffic(ctx)
 	if err := d.openExecutor(ctx); err != nil {
@@ -165,7 +174,7 @@ func runDaemon(ctx context.Context, cfg Config, log *slog.Logger, reload func(co
 	d.openCollector()
 	d.openAPI()
 
-	if err := d.run(ctx, reload); err != nil {
+	if err := d.run(ctx); err != nil {
 		log.Error("satld failed, tasks keep running", "err", err)
 		return err
 	}
@@ -259,8 +268,9 @@ func (d *daemon) openExecutor(ctx context.Context) (err error) {
 	return nil
 }
 
-// reportFaults adds the lasting failures of DNS and networks, and what pf has found, to the labels of this node.
+// reportFaults adds the lasting failures of DNS and networks, the settings that are not applied, and what pf has found, to the labels of this node.
 func (d *daemon) reportFaults(labels map[string]string) {
+	nodefault.Config.Report(labels, d.reloader.unapplied())
 	nodefault.DNS.Report(labels, d.names.Problem())
 	nodefault.Network.Report(labels, d.repairFailures.Lasting())
 	if filter := d.host.pf(); filter != nil {
@@ -298,7 +308,7 @@ func (d *daemon) openCluster(ctx context.Context) error {
 			return server.copier.Copy(ctx, nodeID, ref)
 		},
 		StateDir: d.cfg.StateDir, ListenAddr: d.cfg.ListenAddr, AdvertiseAddr: d.cfg.AdvertiseAddr, OwnAddress: d.host.networks.Owns,
-		Hostname: d.hostname, Executor: d.exec, Redescribe: d.host.filterProblemChanged(), Logger: d.log, ForceNewCluster: d.cfg.ForceNewCluster, StartInactive: d.cfg.StartInactive,
+		Hostname: d.hostname, Executor: d.exec, Redescribe: d.redescribe, Logger: d.log, ForceNewCluster: d.cfg.ForceNewCluster, StartInactive: d.cfg.StartInactive,
 		Traffic: d.traffic, Reach: d.reach, Tunnels: d.host.networks, KeyRotation: d.cfg.keyRotation(), NodeHealth: d.cfg.NodeHealth.settings(),
 		Overlay:     func(id string) bool { return namedNetwork(d.host.networks, id).Overlay },
 		OverlayPool: d.host.networks.Pools().Overlay, CertValidity: d.cfg.certValidity(),
@@ -330,7 +340,7 @@ func (d *daemon) openAPI() {
 	s.Server = api.New(api.Config{
 		NetworkOps: s.networks, VolumeOps: &volumeops.Operator{Cluster: c, CopyImage: s.copier.Copy}, VolumeCatalog: volumes,
 		Apps: d.apps, Cluster: c, Containers: d.exec, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Events: d.events,
-		Builder: d.builder, ImageUse: d.imageUse, Registries: d.host.registries, Ports: d.ports, Shutdown: d.shutDown, ShutdownProgress: d.shutdownProgress,
+		Builder: d.builder, ImageUse: d.imageUse, Registries: d.host.registries, Ports: d.ports, Shutdown: d.shutDown, ShutdownProgress: d.shutdownProgress, Reload: d.reloader.request,
 		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: d.warnings, FilterProblem: d.host.filterProblem,
 		SecurityOptions: d.host.runtime.SecurityOptions(), Observed: c.Verdict, Choice: d.traffic.Choice, Evidence: d.exec.Evidence, TryProbes: d.exec.TryProbes,
 		CreateOneOff: d.exec.CreateOneOff, GrantAddress: c.GrantAddress, OverrideStop: d.exec.OverrideStop,
@@ -350,7 +360,7 @@ func (d *daemon) openAPI() {
 
 // run runs all parts until ctx ends or one of them fails. It stops them in two steps:
 // first the API and the cluster (upper), then probes, traffic, DNS and networks (lower).
-func (d *daemon) run(ctx context.Context, reload func(context.Context) error) error {
+func (d *daemon) run(ctx context.Context) error {
 	lowerParent, stopLower := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopLower()
 	lower, lowerCtx := errgroup.WithContext(lowerParent)
@@ -384,7 +394,13 @@ func (d *daemon) run(ctx context.Context, reload func(context.Context) error) er
 			return nil
 		}
 	})
-	upper.Go(func() error { return reload(upperCtx) })
+	upper.Go(func() error { return d.reloader.run(upperCtx, d.liveSettings(upperCtx, upper)) })
+	upper.Go(func() error {
+		for loop.Wait(upperCtx, d.host.filterProblemChanged(), -1) {
+			loop.Nudge(d.redescribe)
+		}
+		return nil
+	})
 	upper.Go(func() error { return d.collector.Run(upperCtx) })
 	upper.Go(func() error { return d.runJSONLogs(upperCtx) })
 	upper.Go(func() error { return d.cluster.Load().Run(upperCtx) })
@@ -396,15 +412,6 @@ func (d *daemon) run(ctx context.Context, reload func(context.Context) error) er
 	upper.Go(func() error { return d.deploys.Run(upperCtx, d.cluster.Load()) })
 	upper.Go(func() error { return d.api.Load().Notify(upperCtx) })
 	upper.Go(func() error { return d.api.Load().ServeSocket(upperCtx, d.socket) })
-	if d.cfg.MetricsAddr != "" {
-		upper.Go(func() error { return serveHTTP(upperCtx, "metrics-addr", d.cfg.MetricsAddr, metricsHandler(d.metrics)) })
-	}
-	if d.cfg.AppsAddr != "" {
-		upper.Go(func() error { return serveApps(upperCtx, d.cfg.AppsAddr, d.apps, d.ports) })
-	}
-	if d.cfg.DashboardAddr != "" {
-		upper.Go(func() error { return d.serveDashboard(upperCtx) })
-	}
 
 	d.logStarted()
 	if err := d.systemd.ready(ctx); err != nil {

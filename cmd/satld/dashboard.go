@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"net"
+	"net/url"
 	"path/filepath"
 
 	"satld/dashboard"
@@ -42,13 +42,12 @@ func (c Config) dashboardPassword() (string, error) {
 	return "", invalid(passwordFlag, c.DashboardPasswordFile, "has no usable password: "+err.Error())
 }
 
-// serveDashboard serves the dashboard until ctx ends.
-func (d *daemon) serveDashboard(ctx context.Context) error {
-	host, _, err := net.SplitHostPort(d.cfg.DashboardAddr)
-	if err != nil {
-		return err
+// serveDashboard serves the dashboard with new settings. Its pages are new too, because a password changes what they show.
+func (d *daemon) serveDashboard(ctx context.Context, server *httpServer, s settings) error {
+	host := (&url.URL{Host: s.DashboardAddr}).Hostname()
+	pages := dashboard.New(dashboard.Config{API: dashboard.InProcess(d.api.Load()), Password: s.password, Hosts: []string{host, d.hostname}})
+	if s.password != "" {
+		server.handler.Store(&pages) // also protects the old address, if the new one fails
 	}
-	return serveHTTP(ctx, "dashboard-addr", d.cfg.DashboardAddr, dashboard.New(dashboard.Config{
-		API: dashboard.InProcess(d.api.Load()), Password: d.dashboardPassword, Hosts: []string{host, d.hostname},
-	}))
+	return server.moveTo(ctx, s.DashboardAddr, pages)
 }

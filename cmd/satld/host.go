@@ -62,9 +62,11 @@ func openHost(ctx context.Context, cfg Config, log *slog.Logger, openRedirector 
 	if h.networks, err = network.Open(ctx, networks); err != nil {
 		return nil, err
 	}
-	if h.registries, err = cfg.registries(); err != nil {
+	registrySettings, err := cfg.registries()
+	if err != nil {
 		return nil, err
 	}
+	h.registries = registries.New(registrySettings)
 	if h.images, err = image.Open(image.Config{StateDir: cfg.StateDir, ZFSRoot: cfg.ZFSRoot, Registries: h.registries, Logger: log}); err != nil {
 		return nil, err
 	}

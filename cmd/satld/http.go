@@ -8,10 +8,11 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/http/pprof"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/errgroup"
 
 	"satld/api/apps"
 	"satld/internal/host/porthealth"
@@ -47,43 +48,85 @@ func listen(ctx context.Context, flag, addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// serveHTTP serves h on the address of a flag until ctx ends.
-func serveHTTP(ctx context.Context, flag, addr string, h http.Handler) error {
-	l, err := listen(ctx, flag, addr)
-	if err != nil {
-		return err
+// httpServer serves HTTP on an address that can change. Only one goroutine of its group may use it.
+type httpServer struct {
+	flag  string
+	serve func(context.Context, net.Listener, http.Handler) error
+	group *errgroup.Group
+
+	handler atomic.Pointer[http.Handler]
+	addr    string // "" while it is off
+	stop    func() // returns when the port is free
+}
+
+// moveTo serves h on an address, or nowhere for "". If it cannot listen there, it keeps its address and its handler.
+func (s *httpServer) moveTo(ctx context.Context, addr string, h http.Handler) error {
+	if addr == s.addr {
+		s.handler.Store(&h)
+		return nil
 	}
-	srv := &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute}
-	stop := context.AfterFunc(ctx, func() { _ = srv.Close() })
-	defer stop()
-	if err := srv.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("serve HTTP on %s (--%s): %w", addr, flag, err)
+	oldAddr, oldHandler := s.addr, s.handler.Load()
+	if oldAddr != "" {
+		s.stop() // first, because the new address may have the same port
+	}
+	err := s.open(ctx, addr, &h)
+	if err != nil {
+		return errors.Join(err, s.open(ctx, oldAddr, oldHandler))
 	}
 	return nil
 }
 
-// serveApps serves the health of applications and ports to load balancers until ctx ends.
-func serveApps(ctx context.Context, addr string, cache *apps.Cache, ports *porthealth.Checker) error {
-	l, err := listen(ctx, "apps-addr", addr)
+func (s *httpServer) open(ctx context.Context, addr string, h *http.Handler) error {
+	s.addr = ""
+	if addr == "" {
+		return nil
+	}
+	l, err := listen(ctx, s.flag, addr)
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	ended := make(chan struct{})
+	s.handler.Store(h)
+	s.addr, s.stop = addr, func() { cancel(); <-ended }
+	s.group.Go(func() error {
+		defer close(ended)
+		return s.serve(ctx, l, s)
+	})
+	return nil
+}
+
+// ServeHTTP implements http.Handler, so that open connections get a new handler too.
+func (s *httpServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	(*s.handler.Load()).ServeHTTP(w, r)
+}
+
+// serveHTTP serves h until ctx ends, and then closes all connections.
+func serveHTTP(ctx context.Context, l net.Listener, h http.Handler) error {
+	srv := &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute}
+	defer srv.Close() // waits for the other call, which closes the connections last
+	stop := context.AfterFunc(ctx, func() { _ = srv.Close() })
+	defer stop()
+	if err := srv.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("serve HTTP on %v: %w", l.Addr(), err)
+	}
+	return nil
+}
+
+// appsHandler serves the health of applications and ports to load balancers.
+func appsHandler(cache *apps.Cache, ports *porthealth.Checker) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/satl/v1/apps/", cache.Handler())
 	ports.Mount(mux)
-	return apps.Serve(ctx, l, mux)
+	return mux
 }
 
-// metricsHandler serves Prometheus metrics on /metrics and Go profiles below
-// /debug/pprof/. satld must never serve http.DefaultServeMux, because importing
-// net/http/pprof adds the profiles to it.
+// metricsHandler serves Prometheus metrics on /metrics.
 func metricsHandler(metrics prometheus.Gatherer) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", serveMetrics(metrics))
-	mux.HandleFunc("GET /debug/pprof/", pprof.Index) // and each profile by its name
-	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
-	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
-	mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
-	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+	mux.HandleFunc("/debug/pprof/", func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "only the API socket serves profiles, at the same path", http.StatusNotFound)
+	})
 	return mux
 }

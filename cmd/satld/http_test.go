@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"net"
@@ -17,33 +16,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 )
 
-func TestMetricsAndProfiles(t *testing.T) {
+func TestMetricsHaveNoProfiles(t *testing.T) {
 	metrics := prometheus.NewRegistry()
 	metrics.MustRegister(collectors.NewGoCollector())
-	h := metricsHandler(metrics)
-	get := func(method, path string) (int, []byte) {
+	for path, want := range map[string]int{"/metrics": 200, "/": 404, "/debug/pprof/": 404, "/debug/pprof/heap": 404, "/debug/pprof/cmdline": 404} {
 		w := httptest.NewRecorder()
-		h.ServeHTTP(w, httptest.NewRequest(method, path, nil))
-		return w.Code, w.Body.Bytes()
-	}
-	gzipped := []byte{0x1f, 0x8b} // what `go tool pprof` reads
-	for path, want := range map[string][]byte{
-		"/metrics":                       []byte("# HELP go_"),
-		"/debug/pprof/":                  []byte("<html>"),
-		"/debug/pprof/heap":              gzipped,
-		"/debug/pprof/goroutine?debug=1": []byte("goroutine profile: total"),
-		"/debug/pprof/profile?seconds=1": gzipped,
-		"/debug/pprof/trace?seconds=0.1": []byte("go 1."),
-	} {
-		if code, body := get(http.MethodGet, path); code != http.StatusOK || !bytes.HasPrefix(body, want) {
-			t.Errorf("GET %s: status %d, body %.40q, want %q", path, code, body, want)
+		if metricsHandler(metrics).ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil)); w.Code != want {
+			t.Errorf("GET %s: status %d, want %d", path, w.Code, want)
 		}
-	}
-	if code, _ := get(http.MethodPost, "/debug/pprof/symbol"); code != http.StatusMethodNotAllowed {
-		t.Errorf("POST /debug/pprof/symbol: status %d", code)
-	}
-	if code, _ := get(http.MethodGet, "/"); code != http.StatusNotFound {
-		t.Errorf("GET /: status %d", code)
 	}
 }
 

@@ -136,7 +136,7 @@ func runUntilSignal(args []string) error {
 		log.Warn("cannot raise the priority of satld; busy tasks can delay it", "err", err)
 	}
 	go priority.Govern(ctx, log.Logger)
-	err = runDaemon(ctx, cfg, log.Logger, func(ctx context.Context) error { return reloadOn(ctx, hup, cfg, read, log) })
+	err = runDaemon(ctx, cfg, log, read, hup)
 	if err != nil && cfg.LogOutput == outputSyslog && !isPipe(os.Stderr) {
 		log.Error("satld exited", "err", err) // a daemon's stderr is lost, unless it is a pipe to daemon(8)
 	}

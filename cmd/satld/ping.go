@@ -4,10 +4,14 @@ package main
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/docker/docker/api/types"
 )
 
 const pingTimeout = 5 * time.Second
@@ -33,4 +37,24 @@ func ping(socket string) error {
 		return fmt.Errorf("the daemon on %s answers %s", socket, resp.Status)
 	}
 	return nil
+}
+
+// post sends a request without a body to the daemon, and waits for its result without a time limit.
+func post(socket, path string) error {
+	resp, err := socketClient(socket, 0).Post("http://satld"+path, "", nil)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	switch resp.StatusCode {
+	case http.StatusNoContent:
+		return nil
+	case http.StatusNotFound:
+		return fmt.Errorf("the daemon on %s is of an earlier release, which lacks this command: restart it", socket)
+	}
+	var failure types.ErrorResponse
+	if err := json.NewDecoder(resp.Body).Decode(&failure); err != nil {
+		return fmt.Errorf("the daemon on %s answers %s: %w", socket, resp.Status, err)
+	}
+	return errors.New(failure.Message)
 }

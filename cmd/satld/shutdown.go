@@ -4,11 +4,9 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"net/netip"
 	"net/url"
 	"os"
@@ -17,8 +15,6 @@ import (
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/docker/docker/api/types"
 
 	"satld/api/satl"
 	"satld/cmd/satld/internal/shutdownview"
@@ -78,29 +74,21 @@ func requestShutdown(cfg Config) error {
 	if cfg.file.overridden(noticeFlag) {
 		query.Set("notice", cfg.ShutdownNotice.String())
 	}
-	resp, err := socketClient(cfg.Socket, 0).Post("http://satld/satl/v1/shutdown?"+query.Encode(), "", nil)
-	if err != nil {
+	if err := post(cfg.Socket, "/satl/v1/shutdown?"+query.Encode()); err != nil {
 		return fmt.Errorf("shut down the node: %w", err)
 	}
-	defer resp.Body.Close()
-	switch resp.StatusCode {
-	case http.StatusNoContent:
-		return nil
-	case http.StatusNotFound:
-		return fmt.Errorf("the daemon on %s is of an earlier release, which cannot shut down: restart it", cfg.Socket)
-	}
-	var failure types.ErrorResponse
-	if err := json.NewDecoder(resp.Body).Decode(&failure); err != nil {
-		return fmt.Errorf("the daemon on %s answers %s: %w", cfg.Socket, resp.Status, err)
-	}
-	return fmt.Errorf("shut down the node: %s", failure.Message)
+	return nil
+}
+
+func (c Config) shutdownLimits() *shutdown.Limits {
+	return &shutdown.Limits{Timeout: time.Duration(c.ShutdownTimeout), Notice: time.Duration(c.ShutdownNotice)}
 }
 
 // shutDown serves `satld shutdown`.
 func (d *daemon) shutDown(ctx context.Context, r shutdown.Request) error {
-	limits := shutdown.Limits{Timeout: time.Duration(d.cfg.ShutdownTimeout)}
-	if d.cfg.AppsAddr != "" || d.ports.Asked() { // otherwise no load balancer can see the 503
-		limits.Notice = time.Duration(d.cfg.ShutdownNotice)
+	limits := *d.shutdownLimits.Load()
+	if !d.servesApps.Load() && !d.ports.Asked() { // no load balancer can see the 503
+		limits.Notice = 0
 	}
 	if r.Timeout != nil {
 		limits.Timeout = *r.Timeout

@@ -46,6 +46,14 @@ with 1.
 `,
 		run: withConfig(func(cfg Config) error { return ping(cfg.Socket) }),
 	},
+	"reload": {
+		usage: "reload [flags]",
+		help: `Makes the running daemon read its configuration file and the dashboard's password again.
+The exit status is 0 only if all settings are in effect afterwards. Otherwise it names
+those that need a restart, or why they cannot be applied. 'satl status' shows them too.
+`,
+		run: reloadCommand,
+	},
 	"shutdown": {
 		usage: "shutdown [flags]",
 		help: `Prepares the node for the shutdown of its machine, and returns when that is done. The
@@ -120,6 +128,7 @@ Commands:
   doctor         Check this host, and print the commands that fix it
   validate       Check the flags and the configuration file
   ping           Check that the daemon answers
+  reload         Apply changes of the configuration file to the running daemon
   shutdown       Stop all containers in order, before the machine shuts down
   restore FILE   Restore the cluster from a backup, while the daemon is stopped
   dataset        Move the state directory to its own ZFS dataset, while the daemon is stopped
@@ -137,7 +146,7 @@ log_level for --log-level, and interval in the table [node_health] for
 
 Signals:
   SIGTERM, SIGINT   Stop the daemon; tasks keep running, and the next daemon adopts them
-  SIGHUP            Reload the configuration file; only log_level changes without a restart
+  SIGHUP            Reload the configuration file, like 'satld reload'
 
 Exit status: 0 if stopped by a signal, 1 after a failure, 2 for invalid flags or values.
 

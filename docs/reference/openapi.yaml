@@ -517,6 +517,17 @@ paths:
                 $ref: '#/components/schemas/PortHealth'
         default:
           $ref: '#/components/responses/Error'
+  /reload:
+    post:
+      operationId: reload
+      tags: [reload]
+      summary: Apply changes of this node's configuration file
+      description: The status is 409 if a setting is not in effect afterwards.
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
   /secrets/find:
     post:
       operationId: findSecrets
@@ -2265,8 +2276,9 @@ components:
         - `network`: it cannot repair one
         - `renewal`: it cannot renew its certificate
         - `syslog`: the output of a container does not reach its server
+        - `config`: it has not applied a change of its configuration
         - `hold`: a hold of ZFS keeps it from freeing space
-      enum: [down, shutdown, filter, address, clone, certificate, memory, disk, snapshot, drain, dns, network, renewal, syslog, hold]
+      enum: [down, shutdown, filter, address, clone, certificate, memory, disk, snapshot, drain, dns, network, renewal, syslog, config, hold]
     FindingKind:
       type: string
       description: |-

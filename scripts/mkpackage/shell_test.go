@@ -145,7 +145,7 @@ func TestRCScript(t *testing.T) {
 	s.does("start", 1, "already running?")
 	s.does("cleanup", 1, "stop it first")
 	s.does("reload", 0, "")
-	s.await("reloaded")
+	s.await("reloaded reload --config " + config + " --log-level debug")
 	s.write("satld.toml", "wrong = 1\n")
 	s.does("configtest", 2, "unknown key wrong")
 	s.does("reload", 1, "unknown key wrong")

@@ -220,6 +220,11 @@ var routes = []route{
 		status: 200, out: jsonOf[satl.NodeDrain](),
 	},
 	{
+		request: "POST /reload", id: "reload", summary: "Apply changes of this node's configuration file",
+		details: "The status is 409 if a setting is not in effect afterwards.",
+		status:  204,
+	},
+	{
 		request: "POST /shutdown", id: "shutDown", summary: "Prepare this node for a reboot",
 		details: "The response comes once all containers have stopped.",
 		params: []parameter{

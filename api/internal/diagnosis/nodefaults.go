@@ -29,6 +29,7 @@ var faultTexts = []struct {
 	{nodefault.PFBreaks, satl.FaultFilter, false, "pf.conf of node %s has %s. `satld doctor` there has the remedy."},
 	{nodefault.PFWeakens, satl.FaultFilter, true, "pf.conf of node %s has %s. `satld doctor` there has the remedy."},
 	{nodefault.Certificate, satl.FaultRenewal, true, "node %s cannot renew its certificate, and drops out of the cluster when that expires: %s"},
+	{nodefault.Config, satl.FaultConfig, true, "node %s has not applied its configuration: %s"},
 	{nodefault.Syslog, satl.FaultSyslog, true, "node %s cannot send the output of %s to syslog. Check the server, and the option syslog-address."},
 }
 

@@ -26,6 +26,7 @@ func TestReportedFaults(t *testing.T) {
 		nodefault.DNS:         {Kind: satl.FaultDNS, Text: "on node n1 resolves no names: why"},
 		nodefault.Network:     {Kind: satl.FaultNetwork, Text: "n1 cannot repair its networks: why", Warning: true},
 		nodefault.Certificate: {Kind: satl.FaultRenewal, Text: "when that expires: why", Warning: true},
+		nodefault.Config:      {Kind: satl.FaultConfig, Text: "n1 has not applied its configuration: why", Warning: true},
 		nodefault.Syslog:      {Kind: satl.FaultSyslog, Text: "the output of why to syslog", Warning: true},
 	} {
 		got := reportedFaults(newWorld().report("n1", label, "why"), now)

@@ -14,11 +14,13 @@ import (
 	"satld/internal/util/fault"
 )
 
-// Machine serves what concerns this node's machine: the health of its ports, and its shutdown. Neither needs the cluster.
+// Machine serves what concerns this node's machine: the health of its ports, its shutdown, and its daemon's
+// configuration and profiles. None of them needs the cluster.
 type Machine struct {
 	Ports    *porthealth.Checker                                     // may be nil
 	Shutdown func(ctx context.Context, asked shutdown.Request) error // may be nil
 	Progress func() satl.ShutdownProgress                            // may be nil
+	Reload   func(ctx context.Context) error                         // may be nil
 }
 
 // Routes registers the routes.
@@ -27,6 +29,15 @@ func (h *Machine) Routes(r httpx.Router) {
 	r.Check("/satl/v1/ports/{port:.+}/health", h.portHealth)
 	r.Post("/satl/v1/shutdown", h.shutDown)
 	r.Get("/satl/v1/shutdown", h.shutdownProgress)
+	r.Post("/satl/v1/reload", h.reload)
+	r.Get("/debug/pprof/{name:.*}", profile)
+}
+
+func (h *Machine) reload(w http.ResponseWriter, r *http.Request) error {
+	if h.Reload == nil {
+		return fault.NotSupported("a reload is not available on this daemon")
+	}
+	return httpx.NoContent(w, h.Reload(r.Context()))
 }
 
 func (h *Machine) portHealth(w http.ResponseWriter, r *http.Request) error {

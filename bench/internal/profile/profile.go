@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -23,19 +24,35 @@ import (
 // `go tool pprof` adds up.
 const span = 5 * time.Second
 
-// Daemon is a satld that serves profiles.
+// Daemon is a running satld.
 type Daemon struct {
-	Addr string // its --metrics-addr
-	Dir  string // where profiles are saved; "" for nowhere
+	Socket string // its --socket, which serves the profiles
+	Addr   string // its --metrics-addr
+	Dir    string // where profiles are saved; "" for nowhere
 }
 
-// Get returns the body of a page.
-func (d Daemon) Get(ctx context.Context, path string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+d.Addr+path, nil)
+// Metrics returns the page of metrics.
+func (d Daemon) Metrics(ctx context.Context) ([]byte, error) {
+	return get(ctx, http.DefaultClient, d.Addr, "/metrics")
+}
+
+// Profile returns a profile such as "heap?gc=1".
+func (d Daemon) Profile(ctx context.Context, profile string) ([]byte, error) {
+	client := &http.Client{Transport: &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", d.Socket)
+		},
+	}}
+	return get(ctx, client, "satld", "/debug/pprof/"+profile)
+}
+
+func get(ctx context.Context, client *http.Client, host, path string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+host+path, nil)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := client.Do(req)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +115,7 @@ func (d Daemon) Snapshot(ctx context.Context, name string) error {
 func (d Daemon) save(ctx context.Context, profile, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, span+time.Minute)
 	defer cancel()
-	data, err := d.Get(ctx, "/debug/pprof/"+profile)
+	data, err := d.Profile(ctx, profile)
 	if err != nil {
 		return err
 	}

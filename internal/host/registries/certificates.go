@@ -26,8 +26,8 @@ type trust struct {
 
 // connections returns the pool of connections for HOST[:PORT], which is a registry or a server that it refers to.
 func (c *Client) connections(registry, host string, insecure bool) (http.RoundTripper, error) {
-	if c.cfg.Transport != nil {
-		return c.cfg.Transport, nil
+	if t := c.cfg.Load().Transport; t != nil {
+		return t, nil
 	}
 	files, err := c.certificatesFor(registry, host)
 	if err != nil {
@@ -78,10 +78,11 @@ func (c *Client) certificatesFor(registry, host string) (pemFiles, error) {
 }
 
 func (c *Client) readCertificates(host string) (pemFiles, error) {
-	if c.cfg.CertsDir == "" || !hostPort.MatchString(host) { // a redirect chooses the host
+	certs := c.cfg.Load().CertsDir
+	if certs == "" || !hostPort.MatchString(host) { // a redirect chooses the host
 		return nil, nil
 	}
-	dir := filepath.Join(c.cfg.CertsDir, host)
+	dir := filepath.Join(certs, host)
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/distribution/reference"
@@ -90,7 +91,7 @@ var loopback = []Insecure{{network: netip.MustParsePrefix("::1/128")}, {network:
 
 // Client connects to registries. It is safe for concurrent use.
 type Client struct {
-	cfg       Config
+	cfg       atomic.Pointer[Config]
 	dial      func(ctx context.Context, network, addr string) (net.Conn, error)
 	resolve   func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	hostAddrs func() ([]net.Addr, error)
@@ -103,29 +104,34 @@ type Client struct {
 
 // New returns a client.
 func New(cfg Config) *Client {
-	return &Client{
-		cfg: cfg, dial: (&net.Dialer{Timeout: dialTimeout, KeepAlive: 30 * time.Second}).DialContext, resolve: net.DefaultResolver.LookupNetIP,
+	c := &Client{
+		dial: (&net.Dialer{Timeout: dialTimeout, KeepAlive: 30 * time.Second}).DialContext, resolve: net.DefaultResolver.LookupNetIP,
 		hostAddrs: net.InterfaceAddrs, transports: make(map[trust]*http.Transport), limited: make(map[quota]time.Time),
 	}
+	c.Configure(cfg)
+	return c
 }
+
+// Configure replaces the settings, from the next request on.
+func (c *Client) Configure(cfg Config) { c.cfg.Store(&cfg) }
 
 // Insecure reports whether a registry, given as HOST[:PORT], may be used without verified TLS. A name
 // is looked up only for the networks of the configuration, and all its addresses must be in them.
 func (c *Client) Insecure(ctx context.Context, host string) bool {
-	named := slices.ContainsFunc(c.cfg.Insecure, func(i Insecure) bool { return strings.EqualFold(i.host, host) })
+	named := slices.ContainsFunc(c.cfg.Load().Insecure, func(i Insecure) bool { return strings.EqualFold(i.host, host) })
 	if named || literal(host).IsLoopback() {
 		return true
 	}
-	if !slices.ContainsFunc(c.cfg.Insecure, func(i Insecure) bool { return i.network.IsValid() }) {
+	if !slices.ContainsFunc(c.cfg.Load().Insecure, func(i Insecure) bool { return i.network.IsValid() }) {
 		return false
 	}
 	return c.isAt(ctx, host, func(a netip.Addr) bool {
-		return slices.ContainsFunc(c.cfg.Insecure, func(i Insecure) bool { return i.network.Contains(a) })
+		return slices.ContainsFunc(c.cfg.Load().Insecure, func(i Insecure) bool { return i.network.Contains(a) })
 	})
 }
 
 func (c *Client) plainMirror(host string) bool {
-	return slices.Contains(c.cfg.Mirrors, Mirror{"http", host})
+	return slices.Contains(c.cfg.Load().Mirrors, Mirror{"http", host})
 }
 
 // registry converts HOST[:PORT] to the library's type.
@@ -175,10 +181,10 @@ func authenticator(login credentials.Registry) authn.Authenticator {
 // Describe returns the settings as `docker info` shows them.
 func (c *Client) Describe() *registry.ServiceConfig {
 	out := &registry.ServiceConfig{Mirrors: []string{}, IndexConfigs: make(map[string]*registry.IndexInfo)}
-	for _, m := range c.cfg.Mirrors {
+	for _, m := range c.cfg.Load().Mirrors {
 		out.Mirrors = append(out.Mirrors, fmt.Sprint(m, "/"))
 	}
-	for _, i := range slices.Concat(loopback, c.cfg.Insecure) {
+	for _, i := range slices.Concat(loopback, c.cfg.Load().Insecure) {
 		if i.host != "" {
 			out.IndexConfigs[i.host] = &registry.IndexInfo{Name: i.host, Mirrors: []string{}}
 			continue

@@ -40,7 +40,7 @@ func (c *Client) checkReferral(ctx context.Context, registry, host string) error
 	if !internal(target) || hostname(host) == hostname(registry) {
 		return nil
 	}
-	listed := slices.ContainsFunc(c.cfg.Insecure, func(i Insecure) bool {
+	listed := slices.ContainsFunc(c.cfg.Load().Insecure, func(i Insecure) bool {
 		return strings.EqualFold(i.host, host) || i.network.Contains(target)
 	})
 	switch {

@@ -44,7 +44,7 @@ func (c *Client) Read(ctx context.Context, named reference.Named, login credenti
 		return read(Source{c, ref, t})
 	}
 	if reference.Domain(named) == hub {
-		for _, m := range c.cfg.Mirrors {
+		for _, m := range c.cfg.Load().Mirrors {
 			err := WithRealURLs(from(m.host, credentials.Registry{}))
 			if err == nil || ctx.Err() != nil {
 				return err

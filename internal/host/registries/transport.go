@@ -68,8 +68,8 @@ func (c *Client) send(registry string, req *http.Request) (*http.Response, error
 	}
 	if err != nil {
 		w.cancel(nil)
-		if errors.As(err, new(x509.UnknownAuthorityError)) && c.cfg.CertsDir != "" {
-			err = fmt.Errorf("%w: put the authority's certificate in %s", err, filepath.Join(c.cfg.CertsDir, registry, "ca.crt"))
+		if certs := c.cfg.Load().CertsDir; errors.As(err, new(x509.UnknownAuthorityError)) && certs != "" {
+			err = fmt.Errorf("%w: put the authority's certificate in %s", err, filepath.Join(certs, registry, "ca.crt"))
 		}
 		if errors.As(err, new(tls.RecordHeaderError)) && !allowsHTTP {
 			err = fmt.Errorf("%w: to use plain HTTP, add %s to satld's insecure_registries", err, host)

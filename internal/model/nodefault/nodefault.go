@@ -21,6 +21,7 @@ const (
 	Syslog      Label = "satl.fault.syslog"      // the names of containers whose output does not reach its server
 	PFBreaks    Label = "satl.fault.pf"          // lines of pf.conf that make services fail, and their effects
 	PFWeakens   Label = "satl.fault.pf-partial"  // other lines of pf.conf that defeat rules of satld, likewise
+	Config      Label = "satl.fault.config"      // the configuration file differs from what the daemon runs with
 	Limits      Label = "satl.fault.limits"      // "true": limits of memory, CPU and processes are not enforced
 )
 

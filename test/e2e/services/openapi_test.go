@@ -41,6 +41,7 @@ func TestOpenAPI(t *testing.T) {
 	worker.call(503, "GET /services/web", "")
 	worker.call(200, "GET /volumes", "")
 	manager.callCluster()
+	worker.call(204, "POST /reload", "")
 	worker.call(400, "POST /shutdown?timeout=1s", "")
 	worker.call(204, "POST /shutdown?timeout=75s&notice=0s", "")
 	worker.call(200, "GET /shutdown", "")

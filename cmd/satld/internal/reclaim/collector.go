@@ -62,6 +62,7 @@ type Config struct {
 type Collector struct {
 	cfg     Config
 	wake    chan struct{}
+	off     atomic.Bool // see Config.Off
 	changed atomic.Bool // the Ledger needs a review
 	claimed atomic.Bool // the same, but without a pause
 	waiting atomic.Bool // an arriving image waits for room
@@ -77,7 +78,14 @@ type Collector struct {
 }
 
 // New returns a Collector.
-func New(cfg Config) *Collector { return &Collector{cfg: cfg, wake: make(chan struct{}, 1)} }
+func New(cfg Config) *Collector {
+	c := &Collector{cfg: cfg, wake: make(chan struct{}, 1)}
+	c.SetOff(cfg.Off)
+	return c
+}
+
+// SetOff changes Config.Off, from the next collection on.
+func (c *Collector) SetOff(off bool) { c.off.Store(off) }
 
 // Claim implements imageuse.Observer. The review that follows sees the deploys before it, however fast they come.
 func (c *Collector) Claim(id string) {
@@ -97,7 +105,7 @@ func (c *Collector) Use(id string) {
 // MakeRoom implements imageuse.Observer. If space is short, it waits for a collection.
 func (c *Collector) MakeRoom(ctx context.Context) {
 	passed := c.passed.Next()
-	if c.cfg.Off || c.resting.Load() || c.has(ctx, startHeadroom) {
+	if c.off.Load() || c.resting.Load() || c.has(ctx, startHeadroom) {
 		return
 	}
 	c.waiting.Store(true)
@@ -138,7 +146,7 @@ func (c *Collector) pass(ctx context.Context) {
 		c.reviewed = time.Time{} // a claimed image may not be in the store yet, so the next pass looks again
 	}
 	due := c.waiting.Swap(false) || changed || time.Since(c.failed) >= retryInterval
-	if c.cfg.Off || c.has(ctx, startHeadroom) {
+	if c.off.Load() || c.has(ctx, startHeadroom) {
 		c.failed = time.Time{}
 		return
 	}
