@@ -207,7 +207,8 @@ install: build
 DIST ?= dist
 ARCH ?= amd64
 package:
-	GOOS=freebsd GOARCH=$(ARCH) $(GO) build -trimpath -ldflags "$(LDFLAGS)" -o $(DIST)/programs/ ./cmd/satld ./cmd/satl ./cmd/satl-init
+	GOTOOLCHAIN=$$(GO='$(GO)' scripts/release-toolchain) && export GOTOOLCHAIN && \
+	GOOS=freebsd GOARCH=$(ARCH) $(GO) build -trimpath -ldflags "$(LDFLAGS)" -o $(DIST)/programs/ ./cmd/satld ./cmd/satl ./cmd/satl-init && \
 	$(GO) run ./scripts/mkpackage -version "$(VERSION)" -arch $(ARCH) -binaries $(DIST)/programs -out $(DIST) \
 		-time $$(git log -1 --format=%ct 2>/dev/null || echo 0)
 

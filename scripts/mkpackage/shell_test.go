@@ -21,7 +21,7 @@ import (
 // shellScripts are the scripts that run in an operator's sh(1).
 var shellScripts = []string{
 	"../../packaging/freebsd/satld.rc", "../../packaging/freebsd/guest-setup", "../freebsd-test",
-	"../install", "../../packaging/linux/postinstall", "../../packaging/linux/preremove",
+	"../install", "../release-toolchain", "../../packaging/linux/postinstall", "../../packaging/linux/preremove",
 }
 
 // TestShellSyntax checks that each script parses, is ASCII, and has no
