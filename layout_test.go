@@ -56,7 +56,7 @@ var layers = [][]string{
 	{"pf", "traffic/nft", "traffic/forward"},
 	{"traffic/redirect"},
 	{"traffic/dns"},
-	{"network/wireguard"},
+	{"network/wireguard", "network/senders"},
 	{"network"},
 	{"jail"},
 	{"volume", "image"},

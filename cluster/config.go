@@ -17,6 +17,7 @@ import (
 	"satld/cluster/internal/volumestate"
 	"satld/cluster/peers"
 	"satld/network"
+	"satld/network/senders"
 	"satld/network/wireguard"
 )
 
@@ -61,6 +62,8 @@ type Config struct {
 	Reach func(peers.Reach)
 	// Tunnels sends the probes that check the data paths to other nodes. It may be nil.
 	Tunnels Tunnels
+	// Senders learns from which addresses the tunnel packets of other nodes come. It may be nil.
+	Senders *senders.List
 	// KeyRotation says when the keys of encrypted networks are replaced; zero selects
 	// wireguard.DefaultRotation. The leader's setting counts.
 	KeyRotation wireguard.Rotation

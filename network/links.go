@@ -8,6 +8,7 @@ import (
 
 	"time"
 
+	"satld/internal/host/bsdsys"
 	"satld/internal/host/finding"
 	"satld/internal/host/sockets"
 )
@@ -54,6 +55,8 @@ type links interface {
 	// tunnel connects a network from this node's address local to exactly these
 	// peers. It creates no tunnel if there are none.
 	tunnel(ctx context.Context, n Network, local netip.Addr, peers []Peer) error
+	// vxlans returns the host's tunnels by name, also those of other programs. Only on FreeBSD do they have a Remote.
+	vxlans(ctx context.Context) (map[string]bsdsys.VXLAN, error)
 	// mtuOf returns the MTU of the interface with the address, or 0 if there is
 	// none or it is a loopback.
 	mtuOf(ctx context.Context, local netip.Addr) (int, error)

@@ -154,6 +154,9 @@ func (m *Manager) start(ctx context.Context, cfg Config) error {
 	if err := m.bridges.open(ctx); err != nil {
 		return err
 	}
+	if err := m.findInlets(ctx); err != nil {
+		return fmt.Errorf("open networks: %w", err)
+	}
 	if err := m.resizer.followUplink(ctx); err != nil {
 		cfg.Logger.Error("MTU not adapted, retrying", "err", err)
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"satld/internal/host/bsdsys"
 	"satld/internal/host/finding"
 )
 
@@ -70,7 +71,9 @@ func (f *fakeLinks) ensureBridge(_ context.Context, n Network) error {
 	f.bridges[n.Bridge] = n
 	return nil
 }
-func (f *fakeLinks) uplinkMTU(context.Context) (int, error)         { return f.uplink, nil }
+func (f *fakeLinks) uplinkMTU(context.Context) (int, error)                  { return f.uplink, nil }
+func (f *fakeLinks) vxlans(context.Context) (map[string]bsdsys.VXLAN, error) { return nil, nil }
+
 func (f *fakeLinks) mtuOf(context.Context, netip.Addr) (int, error) { return f.carrier, nil }
 func (f *fakeLinks) resize(_ context.Context, containerID string, wires []wire) error {
 	for _, w := range wires {

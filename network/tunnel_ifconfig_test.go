@@ -10,6 +10,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"satld/internal/host/bsdsys"
+	"satld/internal/host/command"
 )
 
 var (
@@ -339,4 +342,28 @@ func TestIfconfigMTU(t *testing.T) {
 	if got := b.link("", n.Bridge).mtu; got != 1350 {
 		t.Errorf("the bridge has MTU %d, want 1350", got)
 	}
+}
+
+// Only a tunnel that exists is an inlet. Another program's tunnel matters if it shares the socket.
+func TestInlets(t *testing.T) {
+	b, dir := newBSD(), t.TempDir()
+	m := mustBSD(t, b, dir)
+	if _, err := m.Ensure(t.Context(), across); err != nil {
+		t.Fatal(err)
+	}
+	expect := func(m *Manager, err error, want string) {
+		t.Helper()
+		if got := fmt.Sprint(m.Inlets()); got != want || err != nil {
+			t.Errorf("got %s and %v, want %s", got, err, want)
+		}
+	}
+	expect(m, m.SetPeers(t.Context(), here, peersOf()), "{4789 [] [] []}")
+	expect(m, m.UpdatePeers(t.Context(), false, here, peersOf("10.89.1.8 192.0.2.2")), fmt.Sprintf("{4789 [4097] [%s] []}", here))
+	for unit, local := range map[int]string{77: here.String(), 78: "192.0.2.200"} {
+		other := bsdsys.VXLAN{VNI: 5, Local: netip.MustParseAddrPort(local + ":4789"), Remote: netip.MustParseAddrPort(fmt.Sprintf("192.0.2.%d:4789", unit))}
+		if _, err := m.Underlay().Run(t.Context(), command.New(slices.Concat([]string{"ifconfig", fmt.Sprint("vxlan", unit), "create"}, vxlanArgs(other)[1:])...)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect(mustBSD(t, b, dir), nil, fmt.Sprintf("{4789 [4097] [%s] [192.0.2.77]}", here))
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"satld/internal/host/bsdsys"
 )
 
 // tunnel implements links with a VXLAN interface, which is a member of the
@@ -91,6 +93,19 @@ func (l *netlinkLinks) plugTunnel(n Network, link netlink.Link) error {
 		}
 	}
 	return nil
+}
+
+// vxlans implements links.
+func (l *netlinkLinks) vxlans(context.Context) (map[string]bsdsys.VXLAN, error) {
+	all, err := retried(l.host.LinkList)
+	found := make(map[string]bsdsys.VXLAN)
+	for _, link := range all {
+		if v, ok := link.(*netlink.Vxlan); ok {
+			local, _ := netip.AddrFromSlice(v.SrcAddr)                                                                     // another program's tunnel may have none
+			found[v.Name] = bsdsys.VXLAN{VNI: uint32(v.VxlanId), Local: netip.AddrPortFrom(local.Unmap(), uint16(v.Port))} //nolint:gosec // the kernel's fields are no wider
+		}
+	}
+	return found, err
 }
 
 func (*netlinkLinks) stopOffload(name string) error {

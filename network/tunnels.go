@@ -18,6 +18,7 @@ type tunnels struct {
 	bridges *bridges // its mutex guards the tunnels
 	resizer *resizer
 	links   links
+	inlets  atomic.Pointer[Inlets]
 	freeBSD atomic.Pointer[[]netip.Addr]
 }
 
@@ -47,7 +48,7 @@ func (t *tunnels) onFreeBSD(p Peer) bool {
 func (t *tunnels) SetPeers(ctx context.Context, local netip.Addr, peers map[string][]Peer) error {
 	t.bridges.mu.Lock()
 	defer t.bridges.mu.Unlock()
-	return errors.Join(t.resizer.followCarrier(ctx, local), t.connect(ctx, t.overlays(), false, local, peers))
+	return errors.Join(t.resizer.followCarrier(ctx, local), t.connect(ctx, t.overlays(), false, local, peers), t.findInlets(ctx))
 }
 
 // SetEncryptedPeers is like SetPeers for encrypted networks. local and the hosts of the
@@ -63,7 +64,12 @@ func (t *tunnels) UpdatePeers(ctx context.Context, encrypted bool, local netip.A
 	t.bridges.mu.Lock()
 	defer t.bridges.mu.Unlock()
 	changed := slices.DeleteFunc(t.overlays(), func(n Network) bool { _, has := peers[n.ID]; return !has })
-	return t.connect(ctx, changed, encrypted, local, peers)
+	err := t.connect(ctx, changed, encrypted, local, peers)
+	hadNoTunnel := func(n Network) bool { return !n.Encrypted && !slices.Contains(t.Inlets().VNIs, n.VNI) }
+	if !encrypted && slices.ContainsFunc(changed, hadNoTunnel) {
+		err = errors.Join(err, t.findInlets(ctx))
+	}
+	return err
 }
 
 // connect connects those of some networks that are encrypted, or those that are not.

@@ -189,6 +189,7 @@ func (r *Redirector) write(ctx context.Context, old *contents, now contents) (er
 			return err
 		}
 	}
+	r.cutStrangers(ctx, old, now.rules.Tunnels)
 	r.written = &now
 	return nil
 }

@@ -317,7 +317,7 @@ func natText(r redirect.Rules, host hostConfig) string {
 			fmt.Fprintf(&b, "nat on %s %s from %s to any -> (%[1]s:0) port %[4]s\n", up, af, s.Prefix, natPorts)
 		}
 	}
-	return b.String()
+	return b.String() + tunnelText(r.Tunnels, host)
 }
 
 // check returns an error if the anchors cannot express the rules.

@@ -224,7 +224,11 @@ func (r *Redirector) cutStates(ctx context.Context, states []pfState, flows []re
 	if printedErr != nil && swappedErr != nil {
 		r.log.Warn("cannot tell all clients that their connections are cut", "err", errors.Join(printedErr, swappedErr))
 	}
-	ids := statesToKill(states, flows, h)
+	return r.kill(ctx, statesToKill(states, flows, h))
+}
+
+// kill kills states, if possible without pfctl(8).
+func (r *Redirector) kill(ctx context.Context, ids []stateID) error {
 	if len(ids) == 0 {
 		return nil
 	}

@@ -168,6 +168,9 @@ func (r *reconciler) reconcile(ctx context.Context, now time.Time) {
 	}
 	in.claims = t.currentClaims(!now.Before(r.auditAt) || !slices.Equal(in.subnets, r.planner.subnets))
 	rules := r.planner.update(in)
+	if t.cfg.Tunnels != nil {
+		rules.Tunnels = t.cfg.Tunnels()
+	}
 	r.logFailOpen(current.open)
 	t.metrics.show(rules, current.serving)
 	t.metrics.ejected.Set(float64(current.ejected))

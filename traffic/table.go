@@ -28,6 +28,8 @@ type Config struct {
 	Redirector Redirector
 	// Subnets returns the container networks; optional. Call Nudge when they change.
 	Subnets func() []redirect.Subnet
+	// Tunnels says who may send to the overlay networks; optional. Call Nudge when that changes.
+	Tunnels func() redirect.Tunnels
 	// Network describes a network that a container of this node is in; optional.
 	Network func(id string) Network
 	// Known returns the services of the cluster with that name or alias, in lower case, so that

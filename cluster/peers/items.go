@@ -100,6 +100,8 @@ type Entry struct {
 	// addresses. Its JSON name is part of the protocol between nodes.
 	Backend traffic.Backend `json:"Member"`
 	FreeBSD bool            `json:",omitempty"` // only in the entry of a node itself
+	// Seen is likewise only there. It is the address from which the node connects to the managers, unless that is Host.
+	Seen netip.Addr `json:",omitzero"`
 }
 
 // ShouldServe reports whether the store has the task as RUNNING, and wants it to get traffic.

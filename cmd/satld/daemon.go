@@ -47,6 +47,7 @@ import (
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/internal/util/release"
+	"satld/network/senders"
 	"satld/network/wireguard"
 	"satld/swarmspec"
 	"satld/traffic"
@@ -85,6 +86,7 @@ type daemon struct {
 	names    *resolver.Resolver
 	networks *announcedNetworks
 	peers    *overlayPeers
+	senders  *senders.List
 	claims   *claimKeeper
 	mesh     *wireguard.Mesh
 	events   *events.Log
@@ -203,10 +205,13 @@ func (d *daemon) openTraffic(ctx context.Context) {
 	if d.cfg.Redirect != "off" && d.cfg.Redirect != pfCheck {
 		addresses = d.claims
 	}
+	hasTunnels := len(d.host.networks.Inlets().VNIs) > 0
+	d.senders = senders.Open(filepath.Join(d.cfg.StateDir, "network", "senders.json"), hasTunnels, func() { d.traffic.Nudge() }, d.log)
 	d.traffic = traffic.New(traffic.Config{
 		Addresses: addresses, WatchDraining: d.cfg.Redirect == "pf",
 		Redirector: d.host.redirect, Logger: d.log, Registerer: d.metrics, SettleRemote: settleRemote,
 		Subnets: func() []redirect.Subnet { return subnets(d.host.networks) },
+		Tunnels: func() redirect.Tunnels { return tunnelRules(d.host.networks.Inlets(), d.senders) },
 		Network: func(id string) traffic.Network { return namedNetwork(d.host.networks, id) },
 		Known:   services.Named,
 		Lost:    func(addrs []netip.Addr) { d.exec.ResetConnections(addrs) },
@@ -227,6 +232,7 @@ func (d *daemon) openTraffic(ctx context.Context) {
 		return d.cluster.Load().ReportUsed(ctx, used)
 	}
 	d.peers = newOverlayPeers(d.host.networks.SetPeers, d.host.networks.SetEncryptedPeers, d.host.networks.UpdatePeers, d.host.networks.SetFreeBSDHosts, d.log)
+	d.peers.applied = d.traffic.Nudge
 	d.networks.joined = func() { d.peers.repeat(); d.claims.repeat() }
 	d.mesh = wireguard.New(wireguard.Config{
 		Underlay: d.host.networks.Underlay(), Self: []string{d.self, wireGuardCommand}, Logger: d.log,
@@ -309,7 +315,7 @@ func (d *daemon) openCluster(ctx context.Context) error {
 		},
 		StateDir: d.cfg.StateDir, ListenAddr: d.cfg.ListenAddr, AdvertiseAddr: d.cfg.AdvertiseAddr, OwnAddress: d.host.networks.Owns,
 		Hostname: d.hostname, Executor: d.exec, Redescribe: d.redescribe, Logger: d.log, ForceNewCluster: d.cfg.ForceNewCluster, StartInactive: d.cfg.StartInactive,
-		Traffic: d.traffic, Reach: d.reach, Tunnels: d.host.networks, KeyRotation: d.cfg.keyRotation(), NodeHealth: d.cfg.NodeHealth.settings(),
+		Traffic: d.traffic, Reach: d.reach, Tunnels: d.host.networks, Senders: d.senders, KeyRotation: d.cfg.keyRotation(), NodeHealth: d.cfg.NodeHealth.settings(),
 		Overlay:     func(id string) bool { return namedNetwork(d.host.networks, id).Overlay },
 		OverlayPool: d.host.networks.Pools().Overlay, CertValidity: d.cfg.certValidity(),
 	})
@@ -368,6 +374,7 @@ func (d *daemon) run(ctx context.Context) error {
 	lower.Go(func() error { return d.traffic.Run(lowerCtx) })
 	lower.Go(func() error { return d.names.Run(lowerCtx) })
 	lower.Go(func() error { return d.peers.run(lowerCtx) })
+	lower.Go(func() error { return d.senders.Run(lowerCtx) })
 	lower.Go(func() error { return d.claims.follow(lowerCtx) })
 	lower.Go(func() error { return d.claims.reportUse(lowerCtx) })
 	lower.Go(func() error { return d.mesh.Run(lowerCtx) })

@@ -6,8 +6,10 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
+	"slices"
 
 	"satld/network"
+	"satld/network/senders"
 	"satld/traffic"
 	"satld/traffic/redirect"
 	"satld/traffic/resolver"
@@ -83,6 +85,18 @@ func subnetsOf(networks []network.Network) []redirect.Subnet {
 		}
 	}
 	return out
+}
+
+// tunnelRules returns who may send to the tunnels. A node without tunnels or other nodes needs no rules.
+func tunnelRules(inlets network.Inlets, nodes *senders.List) redirect.Tunnels {
+	addrs, known := nodes.Addrs()
+	if !known || len(addrs)+len(inlets.VNIs) == 0 {
+		return redirect.Tunnels{}
+	}
+	if len(inlets.Guests) > 0 {
+		addrs = slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(addrs, inlets.Guests)), netip.Addr.Compare))
+	}
+	return redirect.Tunnels{Port: inlets.Port, Senders: addrs, VNIs: inlets.VNIs, Local: inlets.Local}
 }
 
 // namedNetwork returns a network in the form that names need. The node's own network has the name

@@ -34,6 +34,7 @@ type overlayPeers struct {
 	setEncrypted setPeers
 	setSome      updatePeers
 	setFreeBSD   func(hosts []netip.Addr)
+	applied      func()                  // called after each of them, which may have created a tunnel
 	timeout      command.AdaptiveTimeout // for all of them
 	log          *slog.Logger
 	updated      chan struct{} // has one element while an update is to be applied
@@ -56,7 +57,7 @@ type reached struct {
 
 func newOverlayPeers(set, setEncrypted setPeers, setSome updatePeers, setFreeBSD func([]netip.Addr), log *slog.Logger) *overlayPeers {
 	return &overlayPeers{
-		set: set, setEncrypted: setEncrypted, setSome: setSome, setFreeBSD: setFreeBSD, log: log, updated: make(chan struct{}, 1),
+		set: set, setEncrypted: setEncrypted, setSome: setSome, setFreeBSD: setFreeBSD, applied: func() {}, log: log, updated: make(chan struct{}, 1),
 		timeout: command.AdaptiveTimeout{Min: repairInterval, Max: maxPeerUpdate},
 	}
 }
@@ -136,6 +137,7 @@ func (o *overlayPeers) configure(ctx context.Context, all bool) error {
 		}
 		return errors.Join(o.setSome(ctx, false, hosts.local, hosts.of(changed)), o.setSome(ctx, true, inner.local, inner.of(changed)))
 	})
+	o.applied()
 	if err != nil {
 		o.mu.Lock()
 		o.changed = nil

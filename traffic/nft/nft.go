@@ -129,7 +129,8 @@ func (r *Redirector) Apply(ctx context.Context, rules redirect.Rules) error {
 	var d difference
 	if r.written != nil {
 		d.changes = changes(*r.written, rules, r.families)
-		d.fixed = !sameFixedRules(r.written.Subnets, rules.Subnets) || slices.ContainsFunc(d.changes, func(c change) bool { return c.otherRanges })
+		sameNetworks := sameFixedRules(r.written.Subnets, rules.Subnets) && sameTunnelRules(r.written.Tunnels, rules.Tunnels)
+		d.fixed = !sameNetworks || slices.ContainsFunc(d.changes, func(c change) bool { return c.otherRanges })
 	}
 	if !r.update(ctx, rules, d) {
 		if err := r.replace(ctx, rules); err != nil {
@@ -150,7 +151,7 @@ func (r *Redirector) update(ctx context.Context, rules redirect.Rules, d differe
 	var err error
 	switch {
 	case d.fixed:
-		err = r.updateFixed(ctx, rules.Subnets, d.changes)
+		err = r.updateFixed(ctx, rules, d.changes)
 	case !d.empty():
 		// Docker or fail2ban must not slow a withdrawal down. The next Audit sees what they have done.
 		err = r.kernel.commit(r.table, d.changes)
@@ -170,14 +171,14 @@ func (r *Redirector) update(ctx context.Context, rules redirect.Rules, d differe
 }
 
 // updateFixed makes the changes, and replaces the fixed rules.
-func (r *Redirector) updateFixed(ctx context.Context, subnets []redirect.Subnet, changes []change) error {
+func (r *Redirector) updateFixed(ctx context.Context, rules redirect.Rules, changes []change) error {
 	if r.generation() != r.known {
 		return errOutdated
 	}
 	text := ""
 	for _, c := range changes {
-		own := redirect.Rules{Subnets: subnets}.Family(c.family == ipv6)
-		text += c.script(r.table, fixedRules(own.Subnets, c.ranges, r.egress, c.family))
+		own := redirect.Rules{Subnets: rules.Subnets, Tunnels: rules.Tunnels}.Family(c.family == ipv6)
+		text += c.script(r.table, fixedRules(own, c.ranges, r.egress, c.family))
 	}
 	_, err := r.nft(ctx, text, "-f", "-")
 	if err == nil && r.generation() != r.known+1 {

@@ -49,9 +49,14 @@ var (
 	remoteBridges  = &set{name: "remote_bridges", key: "ifname"}
 	localEndpoints = &set{name: "local_endpoints", key: "ADDR"}
 
+	// These have Tunnels.Senders, and the bridges of all subnets.
+	tunnelSenders = &set{name: "tunnel_senders", key: "ADDR"}
+	ownBridges    = &set{name: "bridges", key: "ifname"}
+
 	sets = []*set{
 		portPools, hostPortPools, portGuards, hostPortGuards, serverPorts, virtualPools, successors, claimed,
 		takenAddrs, sharedAddrs, divertedAddrs, watchedAddrs, overlayAddrs, takenSubnets, remoteBridges, localEndpoints,
+		tunnelSenders, ownBridges,
 	}
 )
 
@@ -196,7 +201,7 @@ func summary(r redirect.Rules, f family) (out []element) {
 			out = append(out, element{set: takenSubnets, addr: first})
 		}
 	}
-	return out
+	return append(out, tunnelElements(r, f)...)
 }
 
 func (c contents) add(elements ...element) {

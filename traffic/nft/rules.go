@@ -71,15 +71,17 @@ const (
 	redirectedChain = "guard_redirected"
 	proxiedChain    = "guard_proxied"
 	emptyChain      = "guard_empty"
+	// Datagrams to the tunnels' port that are not from other nodes.
+	closedTunnelsChain = "closed_tunnels"
 )
 
 // The table always has these chains, beside baseChains.
-var fixedChains = []string{poolsChain, virtualChain, handOverChain, refuseChain, redirectedChain, proxiedChain, emptyChain}
+var fixedChains = []string{poolsChain, virtualChain, handOverChain, refuseChain, redirectedChain, proxiedChain, emptyChain, closedTunnelsChain}
 
 // firstClientPort is where Linux begins to choose source ports.
 const firstClientPort = 32768
 
-// fixedRules returns the rules that do not depend on single ports or on endpoints, for the subnets and ranges of a family.
+// fixedRules returns the rules that do not depend on single ports or on endpoints, for the rules and ranges of a family.
 //
 // No rule uses an anonymous map or set. Although a transaction replaces the rules in one step,
 // the elements of an anonymous map disappear at once for packets that are still being
@@ -87,8 +89,9 @@ const firstClientPort = 32768
 // a lookup reads the generation again). With `dnat to numgen ... map`, a few
 // connections in ten thousand were not redirected while rules were rewritten. A named
 // map outlives the rules, so a packet meets its old elements or the new ones.
-func fixedRules(subnets []redirect.Subnet, ranges []portRange, egress string, f family) []rule {
-	p := planner{subnets: subnets, ranges: ranges, egress: egress, family: f}
+func fixedRules(r redirect.Rules, ranges []portRange, egress string, f family) []rule {
+	p := planner{subnets: r.Subnets, tunnels: r.Tunnels, ranges: ranges, egress: egress, family: f}
+	p.guardTunnels()
 	p.virtual()
 	p.prerouting()
 	p.postrouting()
@@ -108,6 +111,7 @@ func sameFixedRules(a, b []redirect.Subnet) bool {
 // planner collects the rules of each chain.
 type planner struct {
 	subnets []redirect.Subnet
+	tunnels redirect.Tunnels
 	ranges  []portRange
 	family  family
 	egress  string

@@ -22,7 +22,7 @@ type table struct {
 // plan returns the family's table. egress is that of Config.
 func plan(r redirect.Rules, egress string, f family) table {
 	r, ranges := splitRanges(r.Normalise().Family(f == ipv6))
-	t := table{f, fixedRules(r.Subnets, ranges, egress, f), contentsOf(r)}
+	t := table{f, fixedRules(r, ranges, egress, f), contentsOf(r)}
 	t.addRanges(ranges)
 	t.add(summary(r, f)...)
 	return t

@@ -167,6 +167,7 @@ type Rules struct {
 	// They see the client's address, as endpoints in all other networks do.
 	Local   []netip.Addr
 	Virtual Virtual
+	Tunnels Tunnels
 }
 
 // LocalIn returns the part of Local that is in a network.
@@ -199,7 +200,7 @@ func (r Rules) Family(ipv6 bool) Rules {
 // Normalise returns the rules in canonical form: sorted, with one pool for each
 // key. Pools with the same key are merged. If they have that form already, the result shares their endpoints.
 func (r Rules) Normalise() Rules {
-	out := Rules{Subnets: slices.Clone(r.Subnets), Local: slices.Clone(r.Local), Virtual: r.Virtual}
+	out := Rules{Subnets: slices.Clone(r.Subnets), Local: slices.Clone(r.Local), Virtual: r.Virtual, Tunnels: r.Tunnels}
 	if canonical(r.Pools) {
 		out.Pools = append(out.Pools, r.Pools...)
 	} else {
@@ -265,7 +266,8 @@ func sorted(endpoints []netip.AddrPort) []netip.AddrPort {
 
 // Equal reports whether two normalised sets of rules are the same.
 func (r Rules) Equal(o Rules) bool {
-	return Same(r.Subnets, o.Subnets) && Same(r.Local, o.Local) && r.Virtual.Equal(o.Virtual) && slices.EqualFunc(r.Pools, o.Pools, Pool.Equal)
+	sameNetworks := Same(r.Subnets, o.Subnets) && Same(r.Local, o.Local) && r.Tunnels.Equal(o.Tunnels)
+	return sameNetworks && r.Virtual.Equal(o.Virtual) && slices.EqualFunc(r.Pools, o.Pools, Pool.Equal)
 }
 
 // SpecificFirst returns the pools for one host address before those for every address,

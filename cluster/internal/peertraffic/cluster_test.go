@@ -179,6 +179,10 @@ func (n *simulatedNode) CallManagerVia(context.Context, peers.Peer, string, stri
 	return errors.ErrUnsupported
 }
 
+func (n *simulatedNode) CallFrom(ctx context.Context, _ netip.Addr, id, addr, name string, in, out any) error {
+	return n.CallNode(ctx, id, addr, name, in, out)
+}
+
 func (n *simulatedNode) CallNode(ctx context.Context, id, _, name string, in, out any) error {
 	n.sim.calls.Add(1)
 	found, _ := n.sim.nodes.Load(id)

@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 	"syscall"
@@ -29,6 +30,7 @@ import (
 	"satld/cluster/peers"
 	"satld/internal/model/condition"
 	"satld/internal/util/loop"
+	"satld/network/senders"
 	"satld/traffic"
 )
 
@@ -53,6 +55,7 @@ type Conns interface {
 	CallManager(ctx context.Context, addr, name string, in, out any) error
 	CallManagerVia(ctx context.Context, via peers.Peer, addr, name string, in, out any) error
 	CallNode(ctx context.Context, id, addr, name string, in, out any) error
+	CallFrom(ctx context.Context, local netip.Addr, id, addr, name string, in, out any) error
 	KeepNodes(nodes []peers.Peer)
 }
 
@@ -66,6 +69,7 @@ type Config struct {
 	Settings peers.Settings
 	Reach    func(peers.Reach) // gets the overlay addresses on other nodes; may be nil
 	Tunnels  Tunnels           // nil: data paths are not checked
+	Senders  *senders.List     // learns from where the tunnel packets of other nodes come; optional, and needs Reach
 	Memory   *PathMemory       // optional
 	Moved    bool              // this node has just got another address
 	Conns    Conns
@@ -192,13 +196,15 @@ func (t *Exchange) Run(ctx context.Context, loaded <-chan struct{}) error {
 
 // Register adds the calls that the exchange answers.
 func (t *Exchange) Register(calls map[string]rpc.Call) {
-	calls[rpc.CallSendServing] = rpc.Perform(rpc.AnyNode, t.receiveReport)
-	calls[rpc.CallConfirm] = rpc.Handle(rpc.AnyNode, t.applyReport)
-	calls[rpc.CallPing] = rpc.Handle(rpc.AnyNode, t.ping)
+	calls[rpc.CallSendServing] = rpc.Perform(rpc.AnyNode, t.receiveReport).After(t.noteCaller)
+	calls[rpc.CallConfirm] = rpc.Handle(rpc.AnyNode, t.applyReport).After(t.noteCaller)
+	calls[rpc.CallPing] = rpc.Handle(rpc.AnyNode, t.ping).After(t.noteCaller)
 	calls[rpc.CallCheckNode] = rpc.Perform(rpc.AnyNode, t.checkNode)
-	calls[rpc.CallGetServing] = rpc.Handle(rpc.AnyNode, t.report)
+	calls[rpc.CallGetServing] = rpc.Handle(rpc.AnyNode, t.report).After(t.noteCaller)
 	calls[rpc.CallGetDirectory] = rpc.Handle(rpc.AnyNode, t.readPage)
 	calls[rpc.CallGetChanges] = rpc.Handle(rpc.AnyNode, t.readChanges)
+	calls[rpc.CallIntroduce] = rpc.Perform(rpc.AnyNode, t.receiveIntroduction)
+	calls[rpc.CallAskIntroduction] = rpc.Perform(rpc.AnyNode, t.sendIntroduction)
 }
 
 // receiveReport accepts another node's report about its tasks.

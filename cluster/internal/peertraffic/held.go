@@ -170,7 +170,8 @@ func sameAddresses(self string, a, b *peers.Entry) bool {
 		e := cmp.Or(a, b)
 		return e == nil || e.NodeID == self || len(e.Backend.Endpoints) == 0
 	}
-	return a.NodeID == b.NodeID && a.Host == b.Host && a.FreeBSD == b.FreeBSD && slices.EqualFunc(a.Backend.Endpoints, b.Backend.Endpoints, func(x, y traffic.Endpoint) bool {
+	sameNode := a.NodeID == b.NodeID && a.Host == b.Host && a.Seen == b.Seen && a.FreeBSD == b.FreeBSD
+	return sameNode && slices.EqualFunc(a.Backend.Endpoints, b.Backend.Endpoints, func(x, y traffic.Endpoint) bool {
 		return x.NetworkID == y.NetworkID && x.Addr == y.Addr
 	})
 }
@@ -214,6 +215,9 @@ func (t *Exchange) publishReach(ctx context.Context) error {
 		case <-t.held.reachChanged:
 		}
 		if begun := time.Now(); t.held.renew(&r) {
+			if t.Senders != nil && !r.SameEntries {
+				t.listSenders(r.Entries)
+			}
 			t.Reach(r)
 			loop.Sleep(ctx, max(reachInterval, time.Since(begun))) // a burst leaves half of the time to others
 		}

@@ -5,6 +5,7 @@ package peertraffic
 import (
 	"maps"
 	"sync"
+	"time"
 
 	"satld/cluster/peers"
 	"satld/internal/model/datapath"
@@ -28,7 +29,7 @@ func (m *PathMemory) keep(states map[path]datapath.State, losses peers.Losses) {
 func newPathChecker(t *Exchange, m *PathMemory) *PathChecker {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	c := &PathChecker{exchange: t, memory: m, states: map[path]datapath.State{}, losses: m.losses, Reported: make(chan struct{}, 1)}
+	c := &PathChecker{exchange: t, memory: m, states: map[path]datapath.State{}, met: map[string]time.Time{}, losses: m.losses, Reported: make(chan struct{}, 1)}
 	maps.Copy(c.states, m.states)
 	return c
 }

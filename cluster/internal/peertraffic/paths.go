@@ -22,8 +22,9 @@ import (
 
 // A broken path is found after at most pathInterval and seven rounds: 12 s.
 const (
-	pathInterval = 5 * time.Second // between the rounds for a path whose state is settled
-	pathRound    = time.Second     // how long a round waits for answers
+	pathInterval = 5 * time.Second  // between the rounds for a path whose state is settled
+	pathRound    = time.Second      // how long a round waits for answers
+	meetInterval = 10 * time.Second // between the calls of Exchange.meet for a node
 )
 
 // Tunnels are this node's ends of overlay networks. *network.Manager implements it.
@@ -46,7 +47,9 @@ type PathChecker struct {
 	exchange *Exchange
 	memory   *PathMemory
 	states   map[path]datapath.State // without the zero ones; belongs to run
-	failing  bool                    // the last round could not send its probes
+	met      map[string]time.Time    // when meet was last called, by node ID; likewise
+	meetings sync.WaitGroup
+	failing  bool // the last round could not send its probes
 
 	mu       sync.Mutex
 	losses   peers.Losses
@@ -80,6 +83,7 @@ func (c *PathChecker) Warnings() (lines []string) {
 
 // run checks until ctx is done.
 func (c *PathChecker) run(ctx context.Context) error {
+	defer c.meetings.Wait()
 	// A new daemon does not know what the last one has found, so it begins as soon as it knows the nodes.
 	if page, changed := c.exchange.Applied.Get(); page.Nodes == nil {
 		loop.Wait(ctx, changed, -1)
@@ -139,9 +143,22 @@ func (c *PathChecker) round(ctx context.Context, all bool) {
 	}
 	for p, sent := range probes {
 		sent = slices.DeleteFunc(sent, func(probe datapath.Probe) bool { return !answered[probe] })
+		if len(sent) == 0 && present[p.node] && !p.kind.Encrypted {
+			c.meet(ctx, nodes[p.node])
+		}
 		c.record(p, c.states[p].After(sent, tasks[p] != nil && present[p.node]))
 	}
 	c.publish(tasks, kindOf)
+}
+
+// meet calls Exchange.meet in the background, in case one of the nodes takes the other's packets for a stranger's.
+func (c *PathChecker) meet(ctx context.Context, p peers.Peer) {
+	maps.DeleteFunc(c.met, func(_ string, at time.Time) bool { return time.Since(at) >= meetInterval })
+	if _, recently := c.met[p.ID]; recently || c.exchange.Senders == nil {
+		return
+	}
+	c.met[p.ID] = time.Now()
+	c.meetings.Go(func() { c.exchange.meet(ctx, p) })
 }
 
 // kinds returns Tunnels.PathKind for one round, with the ports that other nodes see.

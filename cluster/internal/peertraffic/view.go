@@ -3,6 +3,8 @@
 package peertraffic
 
 import (
+	"net/netip"
+
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
@@ -261,6 +263,9 @@ const nodeEntryPrefix = "node."
 func nodeAddresses(node *api.Node, host string) peers.Entry {
 	e := peers.Entry{NodeID: node.ID, Host: host, Backend: traffic.Backend{ContainerID: nodeEntryPrefix + node.ID}}
 	e.FreeBSD = node.Description != nil && node.Description.Platform != nil && node.Description.Platform.OS == "freebsd"
+	if seen, err := netip.ParseAddr(node.Status.Addr); err == nil && node.Status.Addr != host && !seen.IsLoopback() {
+		e.Seen = seen
+	}
 	for _, at := range node.Attachments {
 		if p, ok := swarmspec.AttachmentAddr(at); ok && at.Network != nil {
 			e.Backend.Endpoints = append(e.Backend.Endpoints, traffic.Endpoint{NetworkID: at.Network.ID, Addr: p.Addr(), Nameless: true})

@@ -18,6 +18,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
+	"net/netip"
 	"slices"
 
 	"github.com/containerd/errdefs"
@@ -25,6 +27,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
@@ -78,6 +81,8 @@ const (
 	CallAnnounce        = "announce"
 	CallIdentify        = "identify"
 	CallReportClone     = "report-clone"
+	CallIntroduce       = "introduce"
+	CallAskIntroduction = "ask-introduction"
 )
 
 // leaderCalls are the calls that the leader answers. Other managers forward them. The value
@@ -144,6 +149,24 @@ func Handle[T, A any](roles []string, serve func(ctx context.Context, caller str
 // Perform returns a call whose request is a T, and whose answer is only its error.
 func Perform[T any](roles []string, serve func(ctx context.Context, caller string, in T) error) Call {
 	return Handle(roles, func(ctx context.Context, caller string, in T) (*struct{}, error) { return nil, serve(ctx, caller, in) })
+}
+
+// After returns a call that first passes its caller to note.
+func (c Call) After(note func(ctx context.Context, caller string)) Call {
+	return Call{roles: c.roles, serve: func(ctx context.Context, caller string, body []byte) (any, error) {
+		note(ctx, caller)
+		return c.serve(ctx, caller, body)
+	}}
+}
+
+// Source returns the address from which a call's connection comes. It is invalid for a call of this node.
+func Source(ctx context.Context) netip.Addr {
+	if p, ok := peer.FromContext(ctx); ok {
+		if from, ok := p.Addr.(*net.TCPAddr); ok {
+			return from.AddrPort().Addr().Unmap()
+		}
+	}
+	return netip.Addr{}
 }
 
 // makeCall makes a call on conn and decodes the answer into out, which may be

@@ -5,6 +5,7 @@ package rpc
 import (
 	"context"
 	"net"
+	"net/netip"
 	"strings"
 	"sync"
 	"time"
@@ -101,7 +102,19 @@ func (c *Conns) CallNode(ctx context.Context, id, addr, name string, in, out any
 
 // CallOnce is CallNode on a new connection, so the result says who has the address now. It ignores Suspended.
 func (c *Conns) CallOnce(ctx context.Context, id, addr, name string, in, out any) error {
-	conn, err := newGRPCClient(addr, nodeCreds{c.sec.ClientTLSCreds, id})
+	return c.CallFrom(ctx, netip.Addr{}, id, addr, name, in, out)
+}
+
+// CallFrom is CallOnce from one of this machine's addresses. If that is invalid, the kernel chooses it.
+func (c *Conns) CallFrom(ctx context.Context, local netip.Addr, id, addr, name string, in, out any) error {
+	var options []grpc.DialOption
+	if local.IsValid() {
+		dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(local, 0))}
+		options = append(options, grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
+			return dialer.DialContext(ctx, "tcp", addr)
+		}))
+	}
+	conn, err := newGRPCClient(addr, nodeCreds{c.sec.ClientTLSCreds, id}, options...)
 	if err != nil {
 		return err
 	}

@@ -72,7 +72,8 @@ func TestSummarize(t *testing.T) {
 		}
 	}
 	want := []string{
-		"overlay networks carry no packets between node c and a, b, although satld answers: allow UDP port 4789 between them, in both directions",
+		"overlay networks carry no packets between node c and a, b, although satld answers: allow UDP port 4789 between them, in both directions" +
+			". Behind NAT, satld drops these packets unless they come from the same address as their node's TCP connections",
 		"overlay networks lose large packets (1450 bytes) between node a and b, but not small ones: give the nodes' interfaces the MTU of the path between them",
 		"encrypted networks carry no packets between node a and b, although satld answers: allow UDP ports 4790 to 4792 between them, in both directions",
 	}

@@ -80,7 +80,11 @@ func (p Problem) Describe(node string, name func(id string) string) string {
 		return fmt.Sprintf("%s lose large packets (%d bytes) between %s and %s, but not small ones: give the nodes' interfaces the MTU of the path between them",
 			networks, p.MTU, node, others)
 	}
-	return fmt.Sprintf("%s carry no packets between %s and %s, although satld answers: allow UDP %s between them, in both directions", networks, node, others, ports)
+	text := fmt.Sprintf("%s carry no packets between %s and %s, although satld answers: allow UDP %s between them, in both directions", networks, node, others, ports)
+	if !p.Encrypted {
+		text += ". Behind NAT, satld drops these packets unless they come from the same address as their node's TCP connections"
+	}
+	return text
 }
 
 // Summarize describes the problems of a cluster, which are given by the ID of the node that has them. It names each

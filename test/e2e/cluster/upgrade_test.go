@@ -45,6 +45,7 @@ func TestUpgrade(t *testing.T) {
 				t.Run("project", func(t *testing.T) { testUpgradeOfAProject(t, release) })
 			}
 			t.Run("path", func(t *testing.T) { testDataPathWithRelease(t, release) })
+			t.Run("strangers", func(t *testing.T) { testStrangersWithRelease(t, release) })
 			t.Run("node", func(t *testing.T) { testUpgrade(t, release) })
 			t.Run("cluster", func(t *testing.T) { testUpgrade(t, release, "manager", "manager", "worker") })
 			if filepath.Base(release) != "9a80fcb" { // it cannot read an encrypted store
