@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/containerd/platforms"
@@ -70,7 +71,7 @@ func (k *Checker) Container(ctx context.Context, in container.CreateRequest, pla
 	}
 	req.Config, req.HostConfig = config, host
 	req.Endpoints, err = k.endpoints(ctx, config, host, in.NetworkingConfig)
-	return req, append(warnings, k.lanPortWarnings(host, req.Endpoints)...), err
+	return req, slices.Concat(warnings, k.lanPortWarnings(host, req.Endpoints), k.internalPortWarnings(host, req.Endpoints)), err
 }
 
 // admitRun checks the options of a new container. It refuses unsupported options, and

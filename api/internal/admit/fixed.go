@@ -37,10 +37,11 @@ type attachment struct {
 	settings network.Network // its Subnet is invalid unless the user chose one
 }
 
-// admitAddresses checks the fixed addresses of a service, and its networks of driver macvlan. It removes what has no
-// effect there, so it comes before all that reads the spec. planned are the networks that do not exist yet, by name.
+// admitAddresses checks the fixed addresses of a service, and its internal networks and those of driver macvlan. It removes
+// what has no effect there, so it comes before all that reads the spec. planned are the networks that do not exist yet, by name.
 func (k *Checker) admitAddresses(spec *swarm.ServiceSpec, planned map[string]*api.Network) (warnings []string, err error) {
-	for _, at := range k.attachmentsOf(spec, planned) {
+	attachments := k.attachmentsOf(spec, planned)
+	for _, at := range attachments {
 		warnings = append(warnings, dropUnusable(spec, at)...)
 		if err := k.checkFixed(spec, at); err != nil {
 			if !k.deployedWithoutAddress(spec) {
@@ -57,8 +58,9 @@ func (k *Checker) admitAddresses(spec *swarm.ServiceSpec, planned map[string]*ap
 			return nil, inStack(spec, under("networks", needsAddress(at.settings, "give the service an "+fixedaddr.OptionIPv4)))
 		}
 		warnings = append(warnings, notGated(spec.Name, at.settings))
-		warnings = append(warnings, dropPorts(spec, at.settings)...)
+		warnings = append(warnings, dropPorts(spec, "clients reach all its ports at its own address in network "+at.settings.Name)...)
 	}
+	warnings = append(warnings, internalPorts(spec, attachments)...)
 	if hold, fixed := traits.OfRequest(spec).Held(traits.FixedAddress); fixed && choosesStartFirst(spec) {
 		warnings = append(warnings, fmt.Sprintf("service %s: %s, so updates stop it first in spite of start-first", spec.Name, hold))
 	}
@@ -70,7 +72,7 @@ func (k *Checker) attachmentsOf(spec *swarm.ServiceSpec, planned map[string]*api
 	for i, config := range networks {
 		stored := planned[config.Target]
 		if found, err := k.Networks.Find(config.Target, ""); err == nil { // resolveNetworks reports one that is missing
-			stored = &api.Network{ID: found.ID, Spec: api.NetworkSpec{Annotations: api.Annotations{Name: found.Name}}}
+			stored = &api.Network{ID: found.ID, Spec: api.NetworkSpec{Annotations: api.Annotations{Name: found.Name}, Internal: found.Internal}}
 			stored = cmp.Or(objects.Network(k.Cluster, found.ID), stored)
 		}
 		if stored != nil {
@@ -118,8 +120,9 @@ func dropOption(spec *swarm.ServiceSpec, at attachment, option, why string) (war
 	return []string{fmt.Sprintf("service %s: %s has no effect: %s", spec.Name, option, why)}
 }
 
-// dropPorts removes the published ports of a service on a LAN. Its answers would leave there, and not through its node.
-func dropPorts(spec *swarm.ServiceSpec, n network.Network) (warnings []string) {
+// dropPorts removes published ports that cannot answer, so that nothing waits for them. On a LAN, answers would leave
+// there, and not through the node.
+func dropPorts(spec *swarm.ServiceSpec, why string) (warnings []string) {
 	if spec.EndpointSpec == nil || len(spec.EndpointSpec.Ports) == 0 {
 		return nil
 	}
@@ -128,7 +131,7 @@ func dropPorts(spec *swarm.ServiceSpec, n network.Network) (warnings []string) {
 	keepProbePort(spec, port)
 	delete(spec.Labels, portaddr.Label)
 	spec.Labels = taskopts.AddIgnored(spec.Labels, "ports")
-	return []string{fmt.Sprintf("service %s: ports has no effect: clients reach all its ports at its own address in network %s", spec.Name, n.Name)}
+	return []string{fmt.Sprintf("service %s: ports has no effect: %s", spec.Name, why)}
 }
 
 // keepProbePort names the port in the labels of an HTTP probe that took it from the service's ports.
