@@ -76,7 +76,7 @@ func (b *bsd) run(ctx context.Context, c command.Command) (string, error) {
 		return "", err
 	}
 	args := c.Argv
-	reads := slices.Contains([]string{"sysctl", "netstat", "jls"}, args[0]) || len(args) == 2 || args[1] == "-an" || args[2] == "get" || args[len(args)-1] == "addr" || args[len(args)-1] == "lo0" || len(args) == 4 && args[1] == "-j"
+	reads := slices.Contains([]string{"sysctl", "netstat", "jls", "sysrc"}, args[0]) || len(args) == 2 || args[1] == "-an" || args[2] == "get" || args[len(args)-1] == "addr" || args[len(args)-1] == "lo0" || len(args) == 4 && args[1] == "-j"
 	if b.dieAfter > 0 && len(b.calls) >= b.dieAfter {
 		return "", errKilled
 	}
@@ -107,6 +107,8 @@ func (b *bsd) link(jail, name string) *bsdLink {
 
 func (b *bsd) do(args []string, stdin string) (out, said string) {
 	switch tool, args := args[0], args[1:]; tool {
+	case "sysrc":
+		return "ifconfig_vtnet0: inet 192.0.2.5/24\n", ""
 	case "arp":
 		return b.arp(args, stdin)
 	case "jls":

@@ -42,7 +42,11 @@ func Check(ctx context.Context, cfg Config) Report {
 		return Report{Findings: []finding.Finding{addressTopic.Unchecked(err)}}
 	}
 	s, err := peekState(cfg)
-	return m.check(ctx, cfg, s, err)
+	r := m.check(ctx, cfg, s, err)
+	if jails, ok := m.links.(*ifconfigLinks); ok && !slices.ContainsFunc(s.networks(), Network.OnLAN) {
+		r.Findings = append(r.Findings, jails.bridgeNote(ctx)...)
+	}
+	return r
 }
 
 // peekState reads the state without repairing its file. After an error the state is empty.
@@ -57,7 +61,7 @@ func peekState(cfg Config) (*state, error) {
 	return newState(""), err
 }
 
-// Check is the function Check for the Manager that was opened with cfg.
+// Check is the function Check for the Manager that was opened with cfg, without the advice for rc.conf.
 func (m *Manager) Check(ctx context.Context, cfg Config) Report {
 	return m.check(ctx, cfg, m.file.get(), nil)
 }
@@ -80,9 +84,6 @@ func (m *Manager) check(ctx context.Context, cfg Config, s *state, err error) Re
 	}
 	r.Findings = append(r.Findings, m.links.findings(ctx, l.networks, ours)...)
 	r.Findings = append(r.Findings, parentFindings(ctx, m.links, s.networks())...)
-	if jails, ok := m.links.(*ifconfigLinks); ok && !slices.ContainsFunc(s.networks(), Network.OnLAN) {
-		r.Findings = append(r.Findings, jails.bridgeNote(ctx)...)
-	}
 	r.Subnets = []netip.Prefix{ownSubnet(l.Network)}
 	if r.Networks = l.networks; len(l.networks) == 0 {
 		r.Networks = []Network{{ID: DefaultID, Bridge: cfg.Name, Subnet: r.Subnets[0]}}

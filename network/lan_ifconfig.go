@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,10 +15,6 @@ import (
 	"satld/internal/host/finding"
 	"satld/internal/host/hostaddr"
 )
-
-// portSettings are those of the interface that becomes a bridge's member. The bridge would otherwise switch these
-// offloads off and on as jails come and go, and many cards drop their link for that.
-const portSettings = "up -txcsum -txcsum6 -rxcsum -rxcsum6 -tso -lro"
 
 func isBridge(i bsdsys.Interface) bool { return slices.Contains(i.Groups, "bridge") }
 
@@ -42,11 +39,15 @@ func (l *ifconfigLinks) checkParent(ctx context.Context, n Network) error {
 		return unfitParent(n, "is no bridge: use parent="+all[i].Name+", of which it is a member", "")
 	}
 	if found {
-		return unfitParent(n, "is no bridge: "+bridgeAdvice(freeBridge(all, 0), parent), bridgeLines(freeBridge(all, 0), parent))
+		advice, fix := l.bridgeAdvice(ctx, freeBridge(all, 0), parent)
+		return unfitParent(n, "is no bridge: "+advice, fix)
 	}
 	if card, tag, isVLAN := vlanOf(n.Parent); isVLAN {
 		bridge := freeBridge(all, tag) // bridge0 may yet be needed for the interface itself
-		return unfitParent(n, "is no bridge: put that VLAN into one, reboot, and use parent="+bridge, vlanLines(bridge, card, tag))
+		advice, fix := l.withLines(ctx, "put that VLAN into one, reboot, and use parent="+bridge, card, func(c rcConf) (string, error) {
+			return c.vlanLines(bridge, card, tag)
+		})
+		return unfitParent(n, "is no bridge: "+advice, fix)
 	}
 	inSubnet := func(i bsdsys.Interface) bool {
 		return !l.mark.owns(i) && slices.ContainsFunc(i.Inet, n.Subnet.Overlaps)
@@ -58,8 +59,8 @@ func (l *ifconfigLinks) checkParent(ctx context.Context, n Network) error {
 	case isBridge(all[i]):
 		return unfitParent(n, "does not exist on this node, whose address in "+n.Subnet.String()+" is on "+all[i].Name, "")
 	}
-	bridge := freeBridge(all, 0)
-	return unfitParent(n, "does not exist on this node: "+bridgeAdvice(bridge, all[i]), bridgeLines(bridge, all[i]))
+	advice, fix := l.bridgeAdvice(ctx, freeBridge(all, 0), all[i])
+	return unfitParent(n, "does not exist on this node: "+advice, fix)
 }
 
 // bridgeNote tells the administrator of a host without a bridge how to make one.
@@ -76,8 +77,8 @@ func (l *ifconfigLinks) bridgeNote(ctx context.Context) []finding.Finding {
 	if hasBridge || uplink < 0 {
 		return nil
 	}
-	bridge := freeBridge(all, 0)
-	return []finding.Finding{lanTopic.Note("only if jails need addresses on the LAN: "+bridgeAdvice(bridge, all[uplink]), bridgeLines(bridge, all[uplink]))}
+	advice, fix := l.bridgeAdvice(ctx, freeBridge(all, 0), all[uplink])
+	return []finding.Finding{lanTopic.Note("only if jails need addresses on the LAN: "+advice, fix)}
 }
 
 func freeBridge(all []bsdsys.Interface, first int) string {
@@ -89,32 +90,26 @@ func freeBridge(all []bsdsys.Interface, first int) string {
 	}
 }
 
-func bridgeAdvice(bridge string, card bsdsys.Interface) string {
-	advice := fmt.Sprintf("put %s into a bridge in rc.conf, reboot, and use parent=%s", card.Name, bridge)
-	if len(card.Inet) == 0 {
-		return advice
-	}
-	return advice + fmt.Sprintf(" (the host's addresses move to the bridge, so also move the aliases, DHCP and IPv6 settings of %s in rc.conf, "+
-		"and name %s in pf.conf)", card.Name, bridge)
-}
-
-// bridgeLines returns the command that writes a bridge around an interface into rc.conf. The bridge takes the card's
-// MAC address, which the router may know the host by.
-func bridgeLines(bridge string, card bsdsys.Interface) string {
-	settings := "addm " + card.Name + " up"
+// bridgeAdvice says how to put a card into a new bridge. fix is the command for that, or "".
+func (l *ifconfigLinks) bridgeAdvice(ctx context.Context, bridge string, card bsdsys.Interface) (advice, fix string) {
+	advice = fmt.Sprintf("put %s into a bridge in rc.conf, reboot, and use parent=%s", card.Name, bridge)
 	if len(card.Inet) > 0 {
-		settings = fmt.Sprintf("inet %s %s", card.Inet[0], settings)
+		advice += fmt.Sprintf(" (the host's addresses move to the bridge, so before the reboot, name %s instead of %s in pf.conf)", bridge, card.Name)
 	}
-	return fmt.Sprintf("sysrc cloned_interfaces+=%s create_args_%[1]s='ether %s' ifconfig_%s='%s' ifconfig_%[1]s='%[5]s'",
-		bridge, card.Ether, rcName(card.Name), portSettings, settings)
+	return l.withLines(ctx, advice, card.Name, func(c rcConf) (string, error) { return c.bridgeLines(bridge, card) })
 }
 
-func vlanLines(bridge, card string, tag int) string {
-	return fmt.Sprintf("sysrc vlans_%s+=%d ifconfig_%[1]s_%[2]d=up cloned_interfaces+=%s ifconfig_%[3]s='addm %s.%[2]d up'", rcName(card), tag, bridge, card)
+// withLines returns advice about a card with its command, or else with the reason why no command is safe.
+func (l *ifconfigLinks) withLines(ctx context.Context, advice, card string, lines func(rcConf) (string, error)) (_, fix string) {
+	conf, err := readRCConf(ctx, l.run, os.DirFS("/"), card)
+	if err == nil {
+		fix, err = lines(conf)
+	}
+	if err != nil {
+		return fmt.Sprintf("%s; edit rc.conf by hand, because %v", advice, err), ""
+	}
+	return advice, fix
 }
-
-// rcName returns an interface's name as it appears in the variables of rc.conf.
-func rcName(name string) string { return strings.NewReplacer(".", "_", "-", "_").Replace(name) }
 
 // vlanOf splits a name such as em0.20.
 func vlanOf(name string) (card string, tag int, ok bool) {
