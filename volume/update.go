@@ -14,39 +14,15 @@ import (
 
 	"satld/internal/host/command"
 	"satld/internal/host/platform"
+	"satld/internal/model/volumeapi"
 	"satld/internal/util/fault"
 )
-
-// fixedOptions are the options that only a new volume can get, with what to do instead.
-var fixedOptions = map[string]string{
-	"type": "create another volume", "device": "create another volume", "o": "create another volume",
-	"owner":     "run chown in a container that uses the volume",
-	"mode":      "run chmod in a container that uses the volume",
-	"nodatacow": "btrfs only applies it to new files. Export the volume, and import it with this option",
-}
 
 // ChangedOptions compares the options of a volume with those that were requested. It returns the
 // requested ones that differ, and whether UpdateOptions can set them.
 func (v Volume) ChangedOptions(requested map[string]string) (changed []string, updatable bool) {
-	updatable = true
-	for _, name := range slices.Sorted(maps.Keys(requested)) {
-		if have, ok := v.Options[name]; ok && sameOption(name, have, requested[name]) {
-			continue
-		}
-		changed = append(changed, name)
-		updatable = updatable && fixedOptions[name] == ""
-	}
-	return changed, updatable
-}
-
-// sameOption reports whether two values of an option mean the same: 1g is 1024M.
-func sameOption(name, a, b string) bool {
-	if name == "size" {
-		x, errX := units.RAMInBytes(a)
-		y, errY := units.RAMInBytes(b)
-		return errX == nil && errY == nil && x == y
-	}
-	return a == b
+	changed = volumeapi.ChangedOptions(v.Options, requested)
+	return changed, !slices.ContainsFunc(changed, volumeapi.IsFixedOption)
 }
 
 // UpdateOptions changes driver options of a volume, which containers can be using.
@@ -78,8 +54,8 @@ func (s *Store) updateOptions(ctx context.Context, name string, e *entry, change
 	options := make(map[string]string)
 	maps.Copy(options, v.Options)
 	for _, option := range changed {
-		if instead := fixedOptions[option]; instead != "" {
-			return fault.Invalid("option %s cannot be changed: %s", option, instead)
+		if volumeapi.IsFixedOption(option) {
+			return fault.Invalid("option %s cannot be changed: %s", option, volumeapi.InsteadOfChanging(option))
 		}
 		options[option] = change[option]
 	}

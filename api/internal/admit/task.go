@@ -150,15 +150,18 @@ func admitMounts(spec *swarm.ServiceSpec) error {
 // isTemplate reports whether the node expands a value.
 func isTemplate(value string) bool { return strings.Contains(value, "{{") }
 
-// admitVolumeOptions checks the labels of a volume that the tasks create.
+// admitVolumeOptions checks the driver and the labels of a volume that the tasks create.
 func admitVolumeOptions(o *mount.VolumeOptions) error {
 	if o == nil {
 		return nil
 	}
 	labels, options := maps.Clone(o.Labels), map[string]string(nil)
 	maps.DeleteFunc(labels, func(_, value string) bool { return isTemplate(value) })
-	if o.DriverConfig != nil {
-		options = o.DriverConfig.Options
+	if d := o.DriverConfig; d != nil {
+		if d.Name != "" && d.Name != volume.Driver {
+			return fault.NotSupported("volume driver %q is not supported: use the driver %s, which can also mount NFS and other file servers", d.Name, volume.Driver)
+		}
+		options = d.Options
 	}
 	return volume.CheckLabels(labels, options)
 }

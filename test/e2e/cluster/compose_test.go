@@ -69,6 +69,8 @@ func TestComposeCommands(t *testing.T) {
 	}
 	schedule := func() string { return manager.Service("shop_backup").Spec.Labels["satl.schedule"] }
 
+	manager.Docker("volume", "create", "kept")
+	worker.Docker("volume", "create", "kept")
 	compose("up --dry-run", "Would build image shop-web:latest")
 	expect("images after a dry run", manager.Docker("images", "-q", "shop-web"), "")
 	compose("up", "Building image shop-web:latest")

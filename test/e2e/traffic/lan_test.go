@@ -183,11 +183,12 @@ func TestAddressesOnTheLAN(t *testing.T) {
 	check("a failed update", "two")
 
 	web = d.OnlyContainer("home_web")
-	harness.WriteFile(t, file, strings.NewReplacer("ipv4_address: "+lanWeb, "ipv4_address: 10.77.0.100", "gateway: 10.77.0.254", "gateway: 10.77.0.253").
-		Replace(fmt.Sprintf(lanProject, "two", "/health", harness.Parent)))
-	out, code = d.Satl("compose", "-p", "home", "-f", file, "up", "--wait")
-	if code == 0 || !strings.Contains(out, "in use, by the machine") || !strings.Contains(out, "network home_lan keeps its old gateway") {
-		t.Errorf("another machine's address, and a changed network: exit code %d: %s", code, out)
+	for _, change := range []struct{ from, to, refusal string }{
+		{"gateway: 10.77.0.254", "gateway: 10.77.0.253", "network home_lan exists with other settings (ipam.config.*.gateway)"},
+		{"ipv4_address: " + lanWeb, "ipv4_address: 10.77.0.100", "in use, by the machine"},
+	} {
+		harness.WriteFile(t, file, strings.Replace(fmt.Sprintf(lanProject, "two", "/health", harness.Parent), change.from, change.to, 1))
+		d.ExpectSatl(1, change.refusal, "compose -p home -f "+file+" up --wait")
 	}
 	if after := d.OnlyContainer("home_web").ID; after != web.ID {
 		t.Errorf("container %s was stopped for a task that cannot have its address", web.ID)

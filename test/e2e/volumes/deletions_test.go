@@ -54,6 +54,7 @@ services:
   backup: {<<: *app, profiles: [tools], volumes: ["dumps:/dumps"]}
 `
 	compose := writeProject(t, dir, project+`  old: {<<: *app, volumes: ["former:/data"]}`)
+	d.Docker("volume", "create", "lent")
 	d.ExpectSatl(0, "", compose+"--profile tools up")
 	harness.WriteFile(t, dir+"/files/upload", "kept")
 	writeProject(t, dir, project)

@@ -35,6 +35,8 @@ import (
 type cluster struct {
 	client.APIClient
 	networks  []network.Summary
+	nodes     []swarm.Node
+	volumes   []satl.Volume
 	secrets   map[string]swarm.SecretSpec
 	revisions map[string][]swarm.ServiceSpec
 	versions  map[string]uint64
@@ -63,6 +65,10 @@ func (*cluster) ClientVersion() string { return "1.51" }
 
 func (c *cluster) NetworkList(context.Context, network.ListOptions) ([]network.Summary, error) {
 	return c.networks, nil
+}
+
+func (c *cluster) NodeList(context.Context, swarm.NodeListOptions) ([]swarm.Node, error) {
+	return c.nodes, nil
 }
 
 func (c *cluster) NetworkCreate(_ context.Context, name string, o network.CreateOptions) (r network.CreateResponse, err error) {
@@ -200,6 +206,8 @@ func (c *cluster) call(_ context.Context, _, path string, in, out any) error {
 	switch out := out.(type) {
 	case *satl.StackDeployed, *[]satl.Release:
 		return errdefs.ErrNotImplemented
+	case *[]satl.Volume:
+		*out = c.volumes
 	case *[]string:
 		m := in.(*satl.SecretMatch)
 		*out = slices.DeleteFunc(m.IDs, func(id string) bool { return !bytes.Equal(c.secrets[id].Data, m.Data) })

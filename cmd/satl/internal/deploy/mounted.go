@@ -3,8 +3,6 @@
 package deploy
 
 import (
-	"cmp"
-
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/mount"
 
@@ -18,14 +16,14 @@ func MountedVolumes(stack string, file *composetypes.Config) map[string]composet
 	for _, s := range file.Services {
 		for _, m := range s.Volumes {
 			if v, declared := file.Volumes[m.Source]; declared && m.Type == string(mount.TypeVolume) {
-				name := cmp.Or(v.Name, stack+"_"+m.Source)
+				name := volumeName(stack, m.Source, v)
 				v.Name = volumeapi.ForService(name, serviceName(stack, s.Name))
 				volumes[v.Name] = v
 			}
 		}
 	}
 	for key, v := range file.Volumes {
-		v.Name = cmp.Or(v.Name, stack+"_"+key)
+		v.Name = volumeName(stack, key, v)
 		_, mounted := volumes[v.Name]
 		unused := !mounted && !volumeapi.PerService(v.Name)
 		if unused || v.External.External {

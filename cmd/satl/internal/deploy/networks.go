@@ -5,6 +5,7 @@ package deploy
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -33,9 +34,9 @@ func usedNetworks(file *composetypes.Config) map[string]struct{} {
 	return used
 }
 
-// planNetworks checks the external networks, and finds which of the declared ones are missing.
-func (p *Plan) planNetworks(ctx context.Context, declared []network.CreateRequest, external []string) (existing existingNetworks, err error) {
-	if existing.shared, err = p.externalNetworks(ctx, external); err != nil {
+// planNetworks checks the networks of a file that exist, and finds which of the declared ones are missing.
+func (p *Plan) planNetworks(ctx context.Context, file *composetypes.Config, declared []network.CreateRequest) (existing existingNetworks, err error) {
+	if existing.shared, err = p.externalNetworks(ctx, file); err != nil {
 		return existing, err
 	}
 	usable, err := p.usableNetworks(ctx)
@@ -49,27 +50,43 @@ func (p *Plan) planNetworks(ctx context.Context, declared []network.CreateReques
 			p.networks = append(p.networks, wanted)
 		case p.compose && n.Labels[convert.LabelNamespace] != p.name:
 			existing.shared = append(existing.shared, n)
+			if err := checkSharedNetwork(p.networkKey(file, n.Name), n, wanted.CreateOptions); err != nil {
+				return existing, err
+			}
 			p.daemon.warn("network %s was not created for this project, and keeps its settings: declare it with 'external: true' if you mean to share it", n.Name)
 		default:
 			existing.own = append(existing.own, n)
-			if changed := changedSettings(n, wanted.CreateOptions); len(changed) > 0 {
-				p.daemon.warn("network %s keeps its old %s: to change that, remove its services and the network, as `satl compose down` does, and deploy again",
-					n.Name, strings.Join(changed, ", "))
+			if err := p.checkOwnNetwork(p.networkKey(file, n.Name), n, wanted.CreateOptions); err != nil {
+				return existing, err
 			}
 		}
 	}
 	return existing, nil
 }
 
-// externalNetworks returns those of the named networks that are not predefined. As in Docker, only a Compose project may use a bridge.
-func (p *Plan) externalNetworks(ctx context.Context, names []string) (found []network.Summary, _ error) {
-	for _, name := range names {
-		if !container.NetworkMode(name).IsUserDefined() {
+// networkKey returns the name that a network has in the file.
+func (p *Plan) networkKey(file *composetypes.Config, name string) string {
+	for _, key := range slices.Sorted(maps.Keys(file.Networks)) {
+		if file.Networks[key].Name == name {
+			return key
+		}
+	}
+	return strings.TrimPrefix(name, p.name+"_")
+}
+
+// externalNetworks returns those that the services use, without the predefined ones. As in Docker, only a Compose project may use a bridge.
+func (p *Plan) externalNetworks(ctx context.Context, file *composetypes.Config) (found []network.Summary, _ error) {
+	for _, key := range slices.Sorted(maps.Keys(usedNetworks(file))) {
+		declared, name := file.Networks[key], file.Networks[key].Name
+		if !declared.External.External || !container.NetworkMode(name).IsUserDefined() {
 			continue
 		}
 		n, err := p.daemon.NetworkInspect(ctx, name, network.InspectOptions{})
 		if err != nil {
 			return nil, fmt.Errorf("external network %s: %w", name, err)
+		}
+		if err := checkSharedNetwork(key, n, network.CreateOptions{Internal: declared.Internal, Options: declared.DriverOpts}); err != nil {
+			return nil, err
 		}
 		if n.Scope != "swarm" && !p.compose {
 			return nil, fmt.Errorf("external network %s has the scope %s, but a stack needs the scope swarm: "+

@@ -4,25 +4,37 @@ package deploy
 
 import (
 	"context"
+	"io"
 
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/internal/model/portaddr"
 )
 
-// PrepareOneOff creates the networks, secrets and configs of a stack with one service, and returns the spec for a
-// one-off command of it. It changes no service.
-func PrepareOneOff(ctx context.Context, d Daemon, stack Stack) (swarm.ServiceSpec, error) {
+// CheckOneOff returns the error with which PrepareOneOff would refuse a stack. It changes nothing, and prints nothing.
+func CheckOneOff(ctx context.Context, d Daemon, stack Stack) error {
+	d.Out, d.Err = io.Discard, io.Discard
+	_, err := checkedPlan(ctx, d, withoutPorts(stack).withValidNames())
+	return err
+}
+
+// withoutPorts returns the stack of a one-off command. That publishes nothing, so another project may have its ports.
+func withoutPorts(stack Stack) Stack {
 	complete := stack.Complete
 	stack.Complete = func(spec *swarm.ServiceSpec) {
 		complete(spec)
-		// The command publishes nothing, so another project may have these ports.
 		delete(spec.Labels, portaddr.Label)
 		for i := range spec.EndpointSpec.Ports {
 			spec.EndpointSpec.Ports[i].PublishedPort = 0
 		}
 	}
-	p, err := NewPlan(ctx, d, stack)
+	return stack
+}
+
+// PrepareOneOff creates the networks, secrets and configs of a stack with one service, and returns the spec for a
+// one-off command of it. It changes no service.
+func PrepareOneOff(ctx context.Context, d Daemon, stack Stack) (swarm.ServiceSpec, error) {
+	p, err := NewPlan(ctx, d, withoutPorts(stack))
 	if err == nil {
 		err = p.Prepare(ctx)
 	}

@@ -105,6 +105,20 @@ func Filter(stack string) filters.Args {
 // NewPlan has the daemon check a stack, and finds what must change. It may pull images, but writes nothing else.
 func NewPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 	stack = stack.withValidNames()
+	p, err := checkedPlan(ctx, d, stack)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range p.files() {
+		if err := f.choose(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return p, p.pinImages(ctx, stack)
+}
+
+// checkedPlan returns a plan without the versions of its images, secrets and configs, or why the stack is refused.
+func checkedPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 	p, namespace := &Plan{daemon: d, name: stack.Name, path: stack.Path, atomic: stack.Atomic, compose: stack.Compose}, convert.NewNamespace(stack.Name)
 	if stack.Compose && len(stack.File.Services) == 0 {
 		d.warn("the project has no service to deploy: add one under services, or activate those that have profiles with --profile")
@@ -118,7 +132,7 @@ func NewPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	networks, external := convert.Networks(namespace, stack.File.Networks, usedNetworks(stack.File))
+	networks, _ := convert.Networks(namespace, stack.File.Networks, usedNetworks(stack.File))
 	var checked satl.Stack
 	for _, name := range slices.Sorted(maps.Keys(networks)) {
 		n := networks[name]
@@ -143,20 +157,14 @@ func NewPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 	if err := d.Call(ctx, http.MethodPost, "/stacks/check", &checked, nil); err != nil {
 		return nil, err
 	}
-	existing, err := p.planNetworks(ctx, checked.Networks, external)
+	existing, err := p.planNetworks(ctx, stack.File, checked.Networks)
 	if err != nil {
 		return nil, err
 	}
 	if err := p.warnOfSeparation(ctx, existing, checked.Services); err != nil {
 		return nil, err
 	}
-	p.warnOfRenamedVolumes(ctx)
-	for _, f := range p.files() {
-		if err := f.choose(ctx); err != nil {
-			return nil, err
-		}
-	}
-	return p, p.pinImages(ctx, stack)
+	return p, p.checkVolumes(ctx, stack.File)
 }
 
 func (p *Plan) files() []*files { return []*files{p.secrets, p.configs} }

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -31,65 +30,9 @@ const (
 	releasePoll  = 200 * time.Millisecond
 )
 
-// CheckExternalVolumes warns if a project is about to mount an external volume that no node has. Docker Compose
-// refuses that, but files for earlier releases may rely on a task creating it.
-func (d Daemon) CheckExternalVolumes(ctx context.Context, file *composetypes.Config, deployed []swarm.Service) error {
-	var wanted []string
-	for _, s := range file.Services {
-		for _, m := range s.Volumes {
-			v := file.Volumes[m.Source]
-			if v.External.External && !slices.ContainsFunc(deployed, func(d swarm.Service) bool { return mountsVolume(d, v.Name) }) {
-				wanted = append(wanted, v.Name)
-			}
-		}
-	}
-	if len(wanted) == 0 {
-		return nil
-	}
-	var volumes []satl.Volume
-	if err := d.Call(ctx, http.MethodGet, "/volumes", nil, &volumes); err != nil {
-		return fmt.Errorf("list volumes: %w", err)
-	}
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(wanted))) {
-		exists := slices.ContainsFunc(volumes, func(v satl.Volume) bool { return v.Name == name })
-		if !exists && !volumeapi.IsTemplate(name) {
-			d.warn("external volume %s is on no node, so it is created empty", name)
-		}
-	}
-	return nil
-}
-
-// warnOfRenamedVolumes warns if a path moves to a volume that no node has, from one that the plan no longer mounts.
-func (p *Plan) warnOfRenamedVolumes(ctx context.Context) {
-	list := sync.OnceValue(func() (volumes []satl.Volume) {
-		if err := p.daemon.Call(ctx, http.MethodGet, "/volumes", nil, &volumes); err != nil {
-			p.daemon.warn("cannot check for renamed volumes: %v", err)
-		}
-		return volumes
-	})
-	for _, s := range p.Services {
-		if s.Before == nil {
-			continue
-		}
-		exists := func(source string) bool {
-			return slices.ContainsFunc(list(), func(v satl.Volume) bool { return volumeapi.SourceMatches(volumeapi.ForService(source, s.Name), v.Name) })
-		}
-		before := namedVolumes(s.Before.Spec)
-		for _, m := range namedVolumes(s.declared) {
-			i := slices.IndexFunc(before, func(old mount.Mount) bool { return old.Target == m.Target })
-			if i >= 0 && !p.mounts(before[i].Source) && exists(before[i].Source) && !exists(m.Source) {
-				p.daemon.warn("the file gives service %s the new, empty volume %s at %s, and its data stays in volume %s. "+
-					"To keep using that data, write 'name: %[4]s' under the new volume in the section volumes, and deploy again", s.Name, m.Source, m.Target, before[i].Source)
-			}
-		}
-	}
-}
-
-// mounts reports whether a service of the plan mounts a named volume.
-func (p *Plan) mounts(source string) bool {
-	return slices.ContainsFunc(p.Services, func(s *Service) bool {
-		return slices.ContainsFunc(namedVolumes(s.declared), func(m mount.Mount) bool { return m.Source == source })
-	})
+// volumeName returns the name in the cluster of a volume that a file declares. It can be a template.
+func volumeName(stack, key string, v composetypes.VolumeConfig) string {
+	return cmp.Or(v.Name, stack+"_"+key)
 }
 
 func namedVolumes(spec swarm.ServiceSpec) []mount.Mount {
@@ -188,7 +131,7 @@ func (d Daemon) removeVolume(ctx context.Context, v satl.Volume) error {
 // declaresAsOwn reports whether a file declares a volume, and nowhere as external.
 func declaresAsOwn(stack string, declared map[string]composetypes.VolumeConfig, name string) (own bool) {
 	for key, v := range declared {
-		if !volumeapi.SourceMatches(cmp.Or(v.Name, stack+"_"+key), name) {
+		if !volumeapi.SourceMatches(volumeName(stack, key, v), name) {
 			continue
 		}
 		if v.External.External {

@@ -69,7 +69,9 @@ func TestRenamedVolume(t *testing.T) {
 			return nil
 		}}
 		web := &Service{Name: "web", Before: &swarm.Service{Spec: spec("data:/d uncreated:/unused")}, declared: spec(mounts)}
-		(&Plan{daemon: d, Services: []*Service{web}}).warnOfRenamedVolumes(t.Context())
+		if err := (&Plan{daemon: d, Services: []*Service{web}}).checkVolumes(t.Context(), &composetypes.Config{}); err != nil {
+			t.Fatal(err)
+		}
 		if got := said.String(); (got != "") != warns || warns && !strings.Contains(got, "'name: data'") {
 			t.Errorf("%q: %q", mounts, got)
 		}

@@ -69,9 +69,6 @@ func (d Deployment) composeStack(ctx context.Context, p *compose.Project, images
 	if err := checkKeepsOptions(p, deployed); err != nil {
 		return stack, err
 	}
-	if err := NewDaemon(d.Docker).CheckExternalVolumes(ctx, p.Stack, deployed); err != nil {
-		return stack, err
-	}
 	daemon, err := api.Ping(ctx)
 	if err != nil {
 		return stack, err
@@ -95,10 +92,11 @@ func checkKeepsOptions(p *compose.Project, deployed []swarm.Service) error {
 			continue
 		}
 		old := deployed[i].Spec
-		hadOptions := old.TaskTemplate.ContainerSpec.Labels[taskopts.Label] != ""
+		options := old.TaskTemplate.ContainerSpec.Labels[taskopts.Label]
+		losesOptions := options != "" && options != s.Labels[taskopts.Label]
 		// In each network of its own, a service has its name as an alias.
 		wasOnHost := slices.ContainsFunc(old.TaskTemplate.Networks, func(n swarm.NetworkAttachmentConfig) bool { return len(n.Aliases) == 0 })
-		if hadOptions || wasOnHost && slices.Contains(taskopts.Ignored(s.Deploy.Labels), "network_mode") {
+		if losesOptions || wasOnHost && slices.Contains(taskopts.Ignored(s.Deploy.Labels), "network_mode") {
 			return p.Invalid
 		}
 	}

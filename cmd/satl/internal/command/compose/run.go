@@ -97,6 +97,11 @@ func (r *composeRun) prepare(ctx context.Context, source *compose.Source, servic
 	keepPresets(p, deployed.services)
 	own := d.Stack
 	own.File, own.Login = p.Only(func(name string) bool { return name == service }).Stack, apiclient.SavedLogin(r.docker)
+	if len(p.Stack.Services) > 1 { // a refused command starts no dependency
+		if err := deploy.CheckOneOff(ctx, deployment.NewDaemon(d.Docker), own); err != nil {
+			return spec, err
+		}
+	}
 	others := p.Only(func(name string) bool { return name != service })
 	if err := startDependencies(ctx, d, others, deployed); err != nil {
 		return spec, err
