@@ -27,7 +27,8 @@ import (
 var securityOptions = []string{"apparmor", "label", "no-new-privileges", "seccomp", "systempaths", "writable-cgroups"}
 
 // admitOptions gives the options in taskopts.Label the checks of `docker run`. It drops those that this system lacks, and
-// lists them in taskopts.LabelIgnored: a Compose file that was written for another system must still deploy.
+// lists them in taskopts.LabelIgnored: a Compose file that was written for another system must still deploy. It refuses
+// them if they would confine the task in Docker.
 func admitOptions(spec *swarm.ServiceSpec) (warnings []string, err error) {
 	labels := spec.TaskTemplate.ContainerSpec.Labels
 	if _, set := labels[taskopts.Label]; !set {
@@ -58,8 +59,12 @@ func admitOptions(spec *swarm.ServiceSpec) (warnings []string, err error) {
 			return true
 		}
 		if errdefs.IsNotImplemented(problem) || dispensable(one) {
-			ignore(key, problem)
-			return false
+			refusal := lostConfinement(one, enforcedModules())
+			if refusal == nil {
+				ignore(key, problem)
+				return false
+			}
+			problem = refusal
 		}
 		err = cmp.Or(err, under(key, problem))
 		return true

@@ -14,14 +14,29 @@ import (
 )
 
 func TestOptions(t *testing.T) {
-	system := platform.OS
-	t.Cleanup(func() { platform.OS = system })
-	for _, c := range []struct{ system, options, kept, ignored, refused string }{
+	system, modules := platform.OS, enforcedModules
+	t.Cleanup(func() { platform.OS, enforcedModules = system, modules })
+	const ordinary = `{"security_opt":["label:disable","apparmor:unconfined","no-new-privileges"]}`
+	both := securityModules{appArmor: true, seLinux: true}
+	for _, c := range []struct {
+		system, options, kept, ignored, refused string
+		enforced                                securityModules
+	}{
+		{system: "linux", enforced: both, options: ordinary, kept: ordinary},
+		{system: "linux", enforced: both, options: `{"security_opt":["label=type:spc_t"]}`, ignored: "security_opt"},
+		{system: "linux", enforced: both, options: `{"security_opt":["systempaths=unconfined"]}`, ignored: "security_opt"},
+		{system: "linux", enforced: securityModules{appArmor: true}, options: `{"security_opt":["apparmor=mine"]}`, refused: "enforces AppArmor"},
+		{system: "linux", enforced: securityModules{appArmor: true}, options: `{"security_opt":["label=level:s0:c1"]}`, ignored: "security_opt"},
+		{system: "linux", enforced: securityModules{seLinux: true}, options: `{"security_opt":["label=level:s0:c1"]}`, refused: "enforces SELinux"},
+		{system: "linux", options: `{"security_opt":["no-new-privileges:True"]}`, refused: "write no-new-privileges:true"},
+		{system: "linux", options: `{"network_mode":"service:vpn"}`, refused: `services.web.network_mode: "service:vpn" is not supported`},
+		{system: "freebsd", options: `{"network_mode":"container:vpn"}`, refused: "would not pass through"},
+		{system: "linux", options: `{"network_mode":"sealed"}`, refused: "external: true"},
 		{system: "linux", options: `{"shm_size": 1, "privileged": true}`, kept: `{"privileged":true,"shm_size":1}`},
 		{system: "freebsd", options: `{"shm_size":1,"privileged":true,"cpu_shares":9}`, kept: `{"shm_size":1}`, ignored: "cpu_shares,privileged"},
 		{system: "linux", options: `{"security_opt":["apparmor=mine","no-new-privileges"]}`, kept: `{"security_opt":["no-new-privileges"]}`, ignored: "security_opt"},
 		{system: "freebsd", options: `{"security_opt":["no-new-privileges:true"]}`, ignored: "security_opt"},
-		{system: "linux", options: `{"pid":"container:db","network_mode":"service:vpn"}`, ignored: "network_mode,pid"},
+		{system: "linux", options: `{"pid":"container:db","ipc":"container:db"}`, ignored: "ipc,pid"},
 		{system: "linux", options: `{"shm_size":-1}`, refused: "services.web.shm_size: SHM size"},
 		{system: "linux", options: `{"ipc":"all"}`, refused: "services.web.ipc: Invalid IPC mode"},
 		{system: "linux", options: `{"memswap_limit":99999999}`, ignored: "memswap_limit"},
@@ -37,7 +52,7 @@ func TestOptions(t *testing.T) {
 		{system: "linux", options: `{"shm":1}`, refused: `unknown field "shm"`},
 		{system: "linux", options: `{} {}`, refused: "text after"},
 	} {
-		platform.OS = c.system
+		platform.OS, enforcedModules = c.system, func() securityModules { return c.enforced }
 		spec := specOf(t, inContainer(fmt.Sprintf(`"Labels":{"satl.options":%q}`, c.options)))
 		spec.Labels = map[string]string{stackLabel: "shop"}
 		result, err := Spec(spec)

@@ -156,6 +156,9 @@ func (c Client) Complete(spec *swarm.ServiceSpec) {
 		if v.Tmpfs != nil {
 			m.TmpfsOptions.Mode = fs.FileMode(v.Tmpfs.Mode)
 		}
+		if v.Bind != nil {
+			setRecursion(m, v.Bind.Recursive)
+		}
 		if v.Bind != nil && bool(v.Bind.CreateHostPath) && c.creates[m.Source] {
 			m.BindOptions = cmp.Or(m.BindOptions, &mount.BindOptions{})
 			m.BindOptions.CreateMountpoint = true

@@ -15,6 +15,7 @@ import (
 	"github.com/mattn/go-shellwords"
 	"github.com/sirupsen/logrus"
 
+	"satld/cmd/satl/internal/fileline"
 	"satld/internal/host/platform"
 	"satld/internal/model/depends"
 	"satld/internal/model/taskopts"
@@ -41,6 +42,19 @@ func guardValues(file mapping) error {
 			}
 		})
 	}
+	// It takes a size such as 1e8 for 0. CheckNumbers has refused fractions.
+	for _, pattern := range fileline.SizeKeys {
+		each(file, "services.*."+pattern, func(parent mapping, key, _ string) {
+			if size, ok := parent[key].(float64); ok {
+				parent[key] = strconv.FormatFloat(size, 'f', 0, 64)
+			}
+		})
+	}
+	each(file, "services.*.mem_swappiness", func(service mapping, key, path string) {
+		if fmt.Sprint(service[key]) == "0" {
+			logrus.Warnf("%s: 0 has no effect, as in Docker Compose: to prevent swapping, set memswap_limit to the value of mem_limit", path)
+		}
+	})
 	var errs []error
 	for _, pattern := range commandKeys {
 		each(file, pattern, func(service mapping, key, path string) {
@@ -108,7 +122,7 @@ func uncutWords(line, path string) (items []any, _ error) {
 func (p *Project) asStackKeys(file mapping) {
 	for _, done := range []string{
 		"services.*.profiles", "services.*.label_file", // by compose-go
-		"services.*.group_add", "services.*.dns_opt", "secrets.*.environment", "configs.*.environment", "configs.*.content", // by Client
+		"services.*.group_add", "services.*.dns_opt", "services.*.volumes.*.bind.recursive", "secrets.*.environment", "configs.*.environment", "configs.*.content", // by Client
 	} {
 		each(file, done, func(parent mapping, key, _ string) { delete(parent, key) })
 	}
@@ -124,7 +138,7 @@ func (p *Project) asStackKeys(file mapping) {
 	}
 	// The next two are defaults that compose-go spells out. In a spec they would replace the tasks of deployed services.
 	each(file, "services.*.volumes.*.bind", func(volume mapping, key, _ string) {
-		if bind := section(volume, key); bind["propagation"] == nil && bind["recursive"] == nil {
+		if section(volume, key)["propagation"] == nil {
 			delete(volume, key)
 		}
 	})

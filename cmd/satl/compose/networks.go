@@ -4,6 +4,7 @@ package compose
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -19,6 +20,7 @@ var overlayOptions = []string{"com.docker.network.driver.mtu", "com.docker.netwo
 
 // spanNodes makes overlay networks of the project's bridges, which would exist separately on each node.
 func (p *Project) spanNodes() {
+	p.unprotected = map[string]error{}
 	for _, name := range p.model.NetworkNames() {
 		n := p.model.Networks[name]
 		if bool(n.External) || n.Driver != "" && n.Driver != network.NetworkBridge {
@@ -28,10 +30,14 @@ func (p *Project) spanNodes() {
 			n.Driver, n.Attachable = "", true // containers can join a bridge
 		}
 		for _, option := range slices.Sorted(maps.Keys(n.DriverOpts)) {
-			if strings.HasPrefix(option, "com.docker.network.") && !slices.Contains(overlayOptions, option) {
-				delete(n.DriverOpts, option)
-				logrus.Warnf("networks.%s.driver_opts: %s has no effect on a network that spans nodes", name, option)
+			if !strings.HasPrefix(option, "com.docker.network.") || slices.Contains(overlayOptions, option) {
+				continue
 			}
+			if instead := insteadOfBridgeOption(option, n.DriverOpts[option]); instead != "" {
+				p.unprotected[name] = fmt.Errorf("networks.%s.driver_opts.%s restricts a bridge, but the networks of a project span nodes\n%s", name, option, instead)
+			}
+			delete(n.DriverOpts, option)
+			logrus.Warnf("networks.%s.driver_opts: %s has no effect on a network that spans nodes", name, option)
 		}
 		p.model.Networks[name] = n
 	}
@@ -67,10 +73,13 @@ func (p *Project) joinPredefined(s *types.ServiceConfig, name string) {
 	if p.model.Networks == nil {
 		p.model.Networks = types.Networks{}
 	}
-	key := "satl." + name // the file may have a network of its own with that name
+	key := predefinedKey(name)
 	p.model.Networks[key] = types.NetworkConfig{Name: name, External: true}
 	s.Networks = map[string]*types.ServiceNetworkConfig{key: nil}
 }
+
+// predefinedKey returns the key for one of the daemon's networks. The file may have a network of its own with that name.
+func predefinedKey(name string) string { return "satl." + name }
 
 // addNames lets the name and host name that a container would have resolve to its service.
 func addNames(s *types.ServiceConfig) {

@@ -80,7 +80,7 @@ func (p *Project) labelOptions(s *types.ServiceConfig) error {
 	o.Tmpfs = slices.DeleteFunc(slices.Clone(s.Tmpfs), fitsMount)
 	s.Tmpfs = slices.DeleteFunc(s.Tmpfs, func(item string) bool { return !fitsMount(item) })
 	for _, option := range s.SecurityOpt {
-		option, err := p.withProfile(option)
+		option, err := withProfile(option, p.model.WorkingDir)
 		if err != nil {
 			return fmt.Errorf("security_opt: %w", err)
 		}
@@ -109,7 +109,7 @@ func ofContainer(mode string) string {
 }
 
 // withProfile replaces the name of a seccomp profile by the file's content, as Docker's clients do.
-func (p *Project) withProfile(option string) (string, error) {
+func withProfile(option, dir string) (string, error) {
 	name, found := strings.CutPrefix(option, "seccomp=")
 	if !found {
 		name, found = strings.CutPrefix(option, "seccomp:")
@@ -118,7 +118,7 @@ func (p *Project) withProfile(option string) (string, error) {
 		return option, nil
 	}
 	if !filepath.IsAbs(name) {
-		name = filepath.Join(p.model.WorkingDir, name)
+		name = filepath.Join(dir, name)
 	}
 	text, err := readFile(name, nil)
 	if err != nil {

@@ -30,9 +30,10 @@ type Project struct {
 	// Invalid is why Compose refuses the file, if `compose` has read it as a stack file instead.
 	Invalid error
 
-	model     *types.Project      // also has what a stack file cannot express
-	annotated map[string][]string // see labelAnnotations
-	lines     *fileline.Files
+	model       *types.Project      // also has what a stack file cannot express
+	annotated   map[string][]string // see labelAnnotations
+	unprotected map[string]error    // by network: see CheckNetworks
+	lines       *fileline.Files
 	extras
 }
 
@@ -50,6 +51,9 @@ func (s *Source) load(ctx context.Context, services []string) (*Project, error) 
 	files := s.details.ConfigFiles
 	if len(files) == 0 {
 		return nil, fmt.Errorf("no Compose file (%s) in this directory or its parents\n%s", strings.Join(cli.DefaultFileNames, ", "), fileline.FindComposeFile("."))
+	}
+	if err := s.lines.CheckNumbers(); err != nil {
+		return nil, err
 	}
 	model, err := s.loadModel(ctx, services)
 	if err == nil {
@@ -160,6 +164,9 @@ func (s *Source) loadStack(text []byte, prepare func(mapping)) (*stacktypes.Conf
 		prepare(file)
 		env = nil // the loader would fill in empty variables
 	}
+	if err := checkStackMounts(file); err != nil {
+		return nil, nil, err
+	}
 	addressesAsOptions(file)
 	unused := dropUnused(file)
 	warnings, err := asStackFile(file, env.Resolve)
@@ -171,7 +178,8 @@ func (s *Source) loadStack(text []byte, prepare func(mapping)) (*stacktypes.Conf
 	if err != nil {
 		return nil, nil, fmt.Errorf("the project cannot run as services: %w", err)
 	}
-	return stack, append(warnings, unused...), nil
+	unconfining, err := confineStack(stack, s.details.WorkingDir)
+	return stack, slices.Concat(warnings, unused, unconfining), err
 }
 
 // Model returns the project as compose-go has read it. It is empty for a stack file.

@@ -94,7 +94,13 @@ func (o StackOptions) asStack(names []string, stdin io.Reader, lines *fileline.F
 	}
 	lines.Dir = details.WorkingDir
 	ignored := map[string][]string{}
+	if err := lines.CheckNumbers(); err != nil {
+		return nil, nil, err
+	}
 	for i, file := range files {
+		if err := checkStackMounts(file); err != nil {
+			return nil, nil, err
+		}
 		details.ConfigFiles = append(details.ConfigFiles, stacktypes.ConfigFile{Filename: names[i], Config: file})
 		warnings = append(warnings, droppedByStacks(file, ignored)...)
 	}
@@ -107,6 +113,13 @@ func (o StackOptions) asStack(names []string, stdin io.Reader, lines *fileline.F
 			deploy := &stack.Services[i].Deploy
 			deploy.Labels = taskopts.AddIgnored(deploy.Labels, key)
 		}
+	}
+	if !o.SkipInterpolation { // else their values are not known
+		unconfining, err := confineStack(stack, details.WorkingDir)
+		if err != nil {
+			return nil, nil, err
+		}
+		warnings = append(warnings, unconfining...)
 	}
 	return &Project{Name: o.Name, Stack: stack, IsStackFile: true, model: &types.Project{}, lines: lines}, warnings, nil
 }
@@ -150,8 +163,8 @@ func droppedByStacks(file mapping, ignored map[string][]string) (warnings []stri
 	inProjects := append(taskopts.Keys(), "build", "container_name", "external_links", "oom_score_adj")
 	each(file, "services.*", func(services mapping, name, at string) {
 		service, _ := services[name].(mapping)
-		for _, key := range slices.Concat(stacktypes.UnsupportedProperties, []string{"container_name", "oom_score_adj"}) {
-			if service[key] == nil || key == "restart" { // docker's conversion applies that one all the same
+		for _, key := range slices.Concat(stacktypes.UnsupportedProperties, []string{"container_name", "oom_score_adj", "tmpfs"}) {
+			if service[key] == nil || key == "restart" || slices.Contains(confiningKeys, key) { // docker's conversion applies restart all the same
 				continue
 			}
 			effect := " has no effect on a service"
@@ -160,6 +173,9 @@ func droppedByStacks(file mapping, ignored map[string][]string) (warnings []stri
 			}
 			warnings, ignored[name] = append(warnings, at+"."+key+effect), append(ignored[name], key)
 		}
+		each(service, "volumes.*.tmpfs.mode", func(_ mapping, _, path string) {
+			warnings, ignored[name] = append(warnings, at+"."+path+onlyInProjects), append(ignored[name], path)
+		})
 	})
 	return warnings
 }

@@ -16,9 +16,9 @@ import (
 
 // unusedKeys of a service only get a warning, if they are still in the file when it is loaded as a stack.
 var unusedKeys = slices.Concat(stacktypes.UnsupportedProperties, []string{
-	"annotations", "attach", "container_name", "cpu_shares", "develop", "mem_swappiness", "memswap_limit", "platform", "pull_policy",
+	"annotations", "attach", "container_name", "cpu_shares", "develop", "mem_swappiness", "platform", "pull_policy",
 	"networks.*.priority", "networks.*.gw_priority",
-	"volumes.*.volume.labels", "volumes.*.bind.recursive",
+	"volumes.*.volume.labels",
 })
 
 // dropUnused removes the keys without effect and returns the warnings.
@@ -26,7 +26,7 @@ func dropUnused(file mapping) (warnings []string) {
 	each(file, "services.*", func(services mapping, name, at string) {
 		service, _ := services[name].(mapping)
 		for _, pattern := range unusedKeys {
-			if pattern == "build" || pattern == "restart" { // asStackFile handles them
+			if pattern == "build" || pattern == "restart" || slices.Contains(confiningKeys, pattern) { // asStackFile and confineStack handle them
 				continue
 			}
 			each(service, pattern, func(parent mapping, key, path string) {

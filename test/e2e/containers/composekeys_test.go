@@ -26,7 +26,7 @@ services:
     links: ["store:shelf"]
     shm_size: 128mb
     devices: ["/dev/zero:/dev/naught"]
-    security_opt: ["no-new-privileges:true", "apparmor=mine"]
+    security_opt: ["no-new-privileges:true", "label:disable", "apparmor:unconfined", "systempaths=unconfined"]
     tmpfs: ["/own:uid=7"]
     mac_address: "02:00:00:00:00:01"
   edge: {<<: *app, network_mode: host, command: [-addr, ":8123"]}
@@ -72,13 +72,87 @@ func TestComposeKeys(t *testing.T) {
 	harness.WriteFile(t, file, strings.Replace(keysProject, "store:shelf", "stoer:shelf", 1))
 	d.ExpectSatl(1, "nothing was deployed", compose+" up")
 
-	harness.WriteFile(t, file, strings.Replace(keysProject, "shm_size: 128mb", "volumes: ['old:/data']", 1)+"volumes: {old: {external: true}}")
-	d.ExpectSatl(0, "external volume old is on no node", compose+" up --dry-run")
-
 	harness.WriteFile(t, file, strings.Replace(keysProject, "shm_size: 128mb", "volumes: ['./docker.sock:/var/run/docker.sock']", 1))
 	d.ExpectSatl(1, "satld's socket", compose+" up --wait-timeout 2m")
 	d.ExpectSatl(0, "", compose+" down")
 	harness.Eventually(t, time.Minute, "the worker removes the network", func() bool {
 		return !strings.Contains(s.Nodes[1].Docker("network", "ls"), "keys_back")
 	})
+}
+
+const guardedProject = `services:
+  db:
+    image: app:1
+    entrypoint: [/app]
+    networks: [back]
+    volumes: ["data:/data"]
+    security_opt: [no-new-privileges, "label:disable"]
+    mem_limit: 1e8
+    stop_grace_period: 1s
+    deploy: {update_config: {monitor: 100ms}}
+networks:
+  back:
+    internal: false
+volumes:
+  data:
+    name: pgdata
+`
+
+// A file whose protection or data would be lost is refused before anything changes, and the advice works.
+func TestFilesThatWouldLoseProtection(t *testing.T) {
+	harness.LinuxOnly(t, "jails have no no-new-privileges")
+	harness.Parallel(t)
+	d := harness.NewSite(t, 1).Nodes[0]
+	file := filepath.Join(d.Dir, "compose.yaml")
+	compose := "compose -p shop -f " + file
+	up, stackDeploy := compose+" up", "stack deploy --detach=false -c "+file+" shop"
+	edit := func(from, to string) { harness.WriteFile(t, file, strings.Replace(guardedProject, from, to, 1)) }
+	objects := func() string {
+		return d.Docker("service", "ls", "-q") + d.Docker("network", "ls", "-q") + d.Docker("volume", "ls", "-q") + d.Docker("ps", "-aq")
+	}
+	isConfined := func() {
+		t.Helper()
+		d.ExpectSatl(0, "NoNewPrivs:\t1", compose+" exec -T db grep NoNewPrivs /proc/1/status")
+		if limit := d.OnlyContainer("shop_db").HostConfig.Memory; limit != 1e8 {
+			t.Errorf("the limit of memory is %d", limit)
+		}
+	}
+	edit("", "")
+	d.ExpectSatl(0, "", stackDeploy)
+	isConfined()
+	d.ExpectSatl(0, "", up)
+	isConfined()
+	d.ExpectSatl(0, "", compose+" exec -T db touch /data/table")
+
+	before := d.Docker("service", "inspect", "-f", "{{json .Spec}}", "shop_db") + objects()
+	for _, c := range []struct{ from, to, refusal string }{
+		{"name: pgdata", "name: pgdaat\n    external: true", "compose.yaml:15: nothing was deployed: volumes.data: no node has the external volume pgdaat\nDid you mean pgdata?"},
+		{"name: pgdata", "name: pgdata\n    driver_opts: {type: tmpfs, device: tmpfs}", "compose.yaml:17: nothing was deployed: volumes.data.driver_opts: volume pgdata"},
+		{"name: pgdata", "driver: rexray", `volume driver "rexray" is not supported`},
+		{"networks: [back]", "network_mode: service:vpn", "compose.yaml:5: nothing was deployed: services.db.network_mode: "},
+		{"internal: false", "internal: true", "compose.yaml:13: nothing was deployed: networks.back.internal: network shop_back exists with other settings"},
+		{"internal: false", "driver_opts: {encrypted: ''}", "write 'name: shop_back-2' under the network"},
+	} {
+		text := strings.Replace(guardedProject, c.from, c.to, 1)
+		if strings.Contains(c.to, "service:vpn") {
+			text = strings.Replace(text, "\nnetworks:", "\n  vpn: {image: 'app:1', entrypoint: [/app]}\nnetworks:", 1)
+		}
+		harness.WriteFile(t, file, text)
+		for _, command := range []string{up, up + " --dry-run", stackDeploy} {
+			d.ExpectSatl(1, c.refusal, command)
+		}
+		_, afterLine, _ := strings.Cut(c.refusal, "nothing was deployed: ")
+		d.ExpectSatl(125, afterLine, compose+" run --rm -T db true")
+	}
+	if after := d.Docker("service", "inspect", "-f", "{{json .Spec}}", "shop_db") + objects(); after != before {
+		t.Errorf("the refused files have changed\n%s\ninto\n%s", before, after)
+	}
+
+	edit("internal: false", "internal: true\n    name: shop_back-2\n    enable_ipv6: true\n    ipam: {config: [{subnet: 10.213.0.0/24, aux_addresses: {nas: 10.213.0.9}}]}")
+	d.ExpectSatl(0, "Creating network shop_back-2", up)
+	d.ExpectSatl(0, "", compose+" exec -T db ls /data/table")
+	if out, code := d.Satl(strings.Fields(up)...); code != 0 || strings.Contains(out, "network") {
+		t.Errorf("the same file again: exit code %d: %s", code, out)
+	}
+	d.ExpectSatl(0, "", compose+" down")
 }

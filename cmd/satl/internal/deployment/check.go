@@ -3,6 +3,7 @@
 package deployment
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,7 +14,7 @@ import (
 	"satld/internal/model/facts"
 )
 
-// checkProject returns an error if a service has no image, or cannot complete although others wait for that.
+// checkProject returns an error if a service has no image, would lose the protection of a network, or cannot complete although others wait for that.
 func checkProject(p *compose.Project) error {
 	stages := p.Stages()
 	for _, s := range p.Stack.Services {
@@ -23,7 +24,7 @@ func checkProject(p *compose.Project) error {
 			}
 		}
 	}
-	return p.CheckImages()
+	return cmp.Or(p.CheckImages(), p.CheckNetworks())
 }
 
 func isJob(d composetypes.DeployConfig) bool { return strings.HasSuffix(d.Mode, "-job") }

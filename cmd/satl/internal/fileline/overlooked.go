@@ -17,6 +17,7 @@ var volumeOptions = slices.Concat([]string{"ro", "rw", "nocopy", "z", "Z", "cach
 // WarnOfOverlooked warns about the mistakes in a service that the loaders drop without a word.
 func (f *Files) WarnOfOverlooked(service string) {
 	definitions := f.withBases(get(get(f.merged(f.given...), "services"), service))
+	warnOfChangedNumbers(service, definitions)
 	items := func(key string) []node { return filter(children(inEffect(get(definitions, key))), node.isScalar) }
 	for _, n := range items("volumes") {
 		text := f.value(n)
