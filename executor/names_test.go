@@ -60,3 +60,24 @@ func TestNameOfSeveralTasks(t *testing.T) {
 		t.Errorf("web: %v", err)
 	}
 }
+
+func TestContainerNames(t *testing.T) {
+	reg := &registry{containers: map[string]*Container{}}
+	add := func(id, stack, name string, slot uint64, state State) {
+		reg.add(newContainer(Record{ID: id, TaskID: id, Stack: stack, ServiceName: stack + "_app", ContainerName: name, Slot: slot, State: state}))
+	}
+	add("ended", "cloud", "db", 1, Exited)
+	add("first", "cloud", "db", 1, Running)
+	add("second", "cloud", "db", 2, Running)
+	add("db01", "shop", "", 1, Running)
+	add("stopped", "trial", "db", 1, Exited)
+	for name, want := range map[string]string{"db": "first", "/db": "first", "cloud-app-1": "first", "db0": "db01"} {
+		if c, err := reg.find(name); err != nil || c.id != want {
+			t.Errorf("%s does not find %s: %v", name, want, err)
+		}
+	}
+	add("twin", "staging", "db", 1, Running)
+	if _, err := reg.find("db"); !cerrdefs.IsInvalidArgument(err) || !strings.Contains(err.Error(), "staging_app.1") {
+		t.Errorf("a name in two projects: %v", err)
+	}
+}

@@ -107,7 +107,7 @@ func (reg *registry) reservePorts(c *Container) error {
 	return nil
 }
 
-// find returns the container with that ID, name, alias (web.1, shop-web-1, or web if one task of it runs
+// find returns the container with that ID, name, alias (web.1, shop-web-1, a container_name, or web if one task of it runs
 // here), or unique prefix of the ID. As in Docker a name comes before a prefix: a service may be
 // called "cafe". A task's ID finds nothing, or `docker inspect TASK` would show the container.
 func (reg *registry) find(ref string) (*Container, error) {
@@ -127,7 +127,7 @@ func (reg *registry) find(ref string) (*Container, error) {
 			bySlot = append(bySlot, c)
 		case rec.TaskID != "" && rec.ServiceName == ref && rec.State.Live():
 			byService = append(byService, c)
-		case ref != "" && rec.Compose().Name() == ref:
+		case slices.Contains(rec.Compose().Names(), ref):
 			byComposeName = append(byComposeName, c)
 		case ref != "" && strings.HasPrefix(c.id, ref):
 			byPrefix = append(byPrefix, c)
@@ -138,16 +138,29 @@ func (reg *registry) find(ref string) (*Container, error) {
 		return newest(bySlot), nil
 	case len(byService) == 1:
 		return byService[0], nil
+	case len(byComposeName) > 0:
+		return ofOneService(ref, byComposeName)
 	case len(byPrefix) == 1:
 		return byPrefix[0], nil
 	case len(byPrefix) > 1:
 		return nil, fault.Invalid("multiple IDs found with provided prefix: %s", ref)
 	case len(byService) > 1:
 		return nil, severalTasks(ref, byService)
-	case len(byComposeName) > 0:
-		return newest(byComposeName), nil
 	}
 	return nil, cerrdefs.ErrNotFound.WithMessage("No such container: " + ref)
+}
+
+// ofOneService returns the newest of the containers with a name of Docker Compose. Two projects that come from one file
+// have the same container_name, and a guess could stop the wrong one.
+func ofOneService(name string, named []*Container) (*Container, error) {
+	found := newest(named)
+	chosen := found.record()
+	for _, c := range named {
+		if other := c.record(); other.ServiceName != chosen.ServiceName && other.State.Live() == chosen.State.Live() {
+			return nil, fault.Invalid("several services have the container name %s: name one of their tasks, such as %s or %s", name, chosen.SlotName(), other.SlotName())
+		}
+	}
+	return found, nil
 }
 
 // severalTasks returns the error for a service's name that several containers have.

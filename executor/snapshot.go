@@ -49,6 +49,7 @@ type Snapshot struct {
 
 	// A stack's task also has the name and labels of a container of Docker Compose.
 	ComposeName   string
+	ComposeNames  []string // ComposeName, and its container_name if it has one
 	ComposeLabels map[string]string
 
 	Standby bool // it is a canary that gets no traffic
@@ -117,6 +118,7 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 		Endpoints: r.Endpoints, Networks: a.networks.Attachments(r.RuntimeID()), HostNetwork: r.Host,
 	}
 	s.ComposeName, s.ComposeLabels = r.Compose().Name(), r.Compose().Labels(r.Config.Labels)
+	s.ComposeNames = r.Compose().Names()
 	s.LogPath = s.jsonLogPath(a.jsonLogDir)
 	s.OnlyInternal = !a.backends.canPublish(s.Networks)
 	if s.Stopping = r.Phase.Stops(); r.State.Live() {

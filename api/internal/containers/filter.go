@@ -229,8 +229,9 @@ func (q *containerQuery) matchesPort(c executor.Snapshot) bool {
 
 // namesOf returns the names that a filter finds. Lists have only the first, because scripts read them.
 func namesOf(c executor.Snapshot) []string {
-	if c.ComposeName == "" {
-		return []string{"/" + c.Name}
+	names := []string{"/" + c.Name}
+	for _, name := range c.ComposeNames {
+		names = append(names, "/"+name)
 	}
-	return []string{"/" + c.Name, "/" + c.ComposeName}
+	return names
 }

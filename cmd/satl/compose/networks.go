@@ -13,6 +13,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/docker/api/types/network"
 	"github.com/sirupsen/logrus"
+
+	"satld/internal/model/replica"
 )
 
 // overlayOptions are the options of a bridge that an overlay network has too.
@@ -81,7 +83,7 @@ func (p *Project) joinPredefined(s *types.ServiceConfig, name string) {
 // predefinedKey returns the key for one of the daemon's networks. The file may have a network of its own with that name.
 func predefinedKey(name string) string { return "satl." + name }
 
-// addNames lets the name and host name that a container would have resolve to its service.
+// addNames lets the name and host name that a container would have resolve to its service. Commands find it by that name too.
 func addNames(s *types.ServiceConfig) {
 	if len(s.Networks) == 0 {
 		s.Networks = map[string]*types.ServiceNetworkConfig{"default": nil}
@@ -97,6 +99,10 @@ func addNames(s *types.ServiceConfig) {
 			}
 			s.Networks[key] = n
 		}
+	}
+	if s.ContainerName != "" {
+		s.Deploy = cmp.Or(s.Deploy, &types.DeployConfig{})
+		s.Deploy.Labels = s.Deploy.Labels.Add(replica.LabelContainerName, s.ContainerName)
 	}
 	s.ContainerName = ""
 }

@@ -126,6 +126,7 @@ func TestKeys(t *testing.T) {
 		{keys: "external_links: [a, 'b:c']", want: `{"links":["b:c"]}`},
 		{keys: "shm_size: 1m, labels: {satl.options: '{}'}", problem: "cannot be combined"},
 		{keys: "platform: linux/aarch64/v8", want: "satl.platform: linux/arm64 "},
+		{keys: "container_name: aa, network_mode: none", want: "deploy: labels: satl.stack.container-name: aa"},
 		{keys: "container_name: aa, hostname: b", want: "default: aliases: - aa - b"},
 		{keys: "network_mode: host, container_name: aa, ports: ['81:80']", want: "satl.host: null ports: - mode: host target: 80 published: 80"},
 		{keys: "networks: [n]", top: "networks: {n: {driver: bridge, driver_opts: {com.docker.network.bridge.name: b}}}", want: `"n": attachable: true`, problem: "bridge.name has no effect"},

@@ -69,6 +69,7 @@ func (r *Record) SetServiceLabels(labels map[string]string) error {
 	r.ReplaceLimited = labels[healthcheck.LabelReplaceParallelism] != ""
 	r.Requires, r.Stack = labels[healthcheck.LabelRequires], labels[swarmspec.LabelStack]
 	r.Key, r.OfCompose = labels[replica.LabelKey], facts.OfCompose(labels)
+	r.ContainerName = labels[replica.LabelContainerName]
 	r.After = strings.Join(depends.Names(labels), ",")
 	r.Ports = swarmspec.SetProxyProtocol(r.Ports, labels)
 	return nil
@@ -79,7 +80,7 @@ func (r Record) Compose() replica.Task {
 	if r.TaskID == "" {
 		return replica.Task{}
 	}
-	return replica.Task{Stack: r.Stack, Service: r.ServiceName, Key: r.Key, Slot: r.Slot}
+	return replica.Task{Stack: r.Stack, Service: r.ServiceName, Key: r.Key, ContainerName: r.ContainerName, Slot: r.Slot}
 }
 
 // SetFailing records why the checks for ejection fail, or "". It records nothing while ejection is off.

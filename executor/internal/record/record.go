@@ -66,6 +66,7 @@ type Record struct {
 	After          string        `json:",omitempty"` // the services that it starts after, separated by commas
 	Stack          string        `json:",omitempty"` // in which the names of required services are looked up first
 	Key            string        `json:",omitempty"` // service label satl.stack.service
+	ContainerName  string        `json:",omitempty"` // service label satl.stack.container-name
 	Host           bool          // uses the host's own network stack
 
 	Eject           bool `json:",omitempty"` // service label satl.traffic.eject

@@ -21,11 +21,15 @@ const (
 // LabelKey has the name of a service in its stack's file, if its own name does not end with that.
 const LabelKey = "satl.stack.service"
 
+// LabelContainerName has the key container_name of a Compose service. It is a service label, so that it replaces no task.
+const LabelContainerName = "satl.stack.container-name"
+
 // Task derives the name and labels by which tools find a stack's task as a container of Docker Compose. They are not
 // in its spec, where they would replace the tasks of deployed projects. Without a Stack, it has neither.
 type Task struct {
 	Stack, Service string
 	Key            string // the value of LabelKey
+	ContainerName  string // the value of LabelContainerName
 	Slot           uint64
 }
 
@@ -41,6 +45,17 @@ func (t Task) Name() string {
 		return ""
 	}
 	return t.Stack + "-" + t.FileKey() + "-" + t.number()
+}
+
+// Names returns Name, and the container_name if this is the first replica.
+func (t Task) Names() []string {
+	switch {
+	case t.Stack == "":
+		return nil
+	case t.ContainerName == "" || t.Slot > 1:
+		return []string{t.Name()}
+	}
+	return []string{t.Name(), t.ContainerName}
 }
 
 // Labels returns the labels to show in addition to the container's own.

@@ -206,7 +206,7 @@ func withoutNotes(labels map[string]string) map[string]string {
 }
 
 func isNote(label, value string) bool {
-	return facts.IsNote(label, value) || label == replica.Label || label == taskopts.LabelIgnored || label == depends.LabelCompose
+	return facts.IsNote(label, value) || label == replica.Label || label == replica.LabelContainerName || label == taskopts.LabelIgnored || label == depends.LabelCompose
 }
 
 // Restore is a value of api.UpdateServiceRequest.Rollback: the request's spec is that of an earlier revision.

@@ -63,6 +63,20 @@ func TestComposeKeys(t *testing.T) {
 		_, err := s.Fetch(s.Addr(0) + ":8123")
 		return err == nil
 	})
+	worker := s.Nodes[1]
+	id := worker.OnlyContainer("keys_store").ID
+	for _, line := range []string{"inspect -f {{.Id}} the-store", "ps -q --no-trunc --filter name=^the-store$"} {
+		worker.ExpectSatl(0, id, line)
+		if got := worker.Docker(strings.Fields(line)...); got != id {
+			t.Errorf("docker %s: %q, want %s", line, got, id)
+		}
+	}
+	for _, line := range []string{"exec the-store true", "logs the-store"} {
+		worker.ExpectSatl(0, "", line)
+		worker.Docker(strings.Fields(line)...)
+	}
+	worker.Docker("stop", "-t", "1", "the-store")
+	worker.ExpectSatl(0, "", "start the-store")
 	d.ExpectSatl(0, "mac_address, security_opt", "status keys_web")
 	d.ExpectSatl(0, "Would leave service keys_web as it is", compose+" up --dry-run")
 
