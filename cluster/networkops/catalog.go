@@ -126,6 +126,9 @@ func (c *Catalog) stored(n *api.Network) *Network {
 		info.Labels = map[string]string{}
 	}
 	c.fillIPAM(info)
+	if chosen, _ := swarmspec.ChosenSubnets(n.Spec.IPAM); chosen != nil && len(info.IPAM.Config) > 0 {
+		info.IPAM.Config[0].AuxAddress = chosen.Reserved // the allocator does not copy them
+	}
 	return info
 }
 

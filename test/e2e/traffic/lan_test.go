@@ -53,7 +53,7 @@ networks:
     enable_ipv6: true
     ipam:
       config:
-        - {subnet: 10.77.0.0/24, gateway: 10.77.0.254, ip_range: 10.77.0.64/30}
+        - {subnet: 10.77.0.0/24, gateway: 10.77.0.254, ip_range: 10.77.0.64/30, aux_addresses: {nas: 10.77.0.201}}
         - {subnet: "2001:db8:77::/64"}
 `
 

@@ -109,6 +109,9 @@ func changedSettings(have network.Summary, wanted network.CreateOptions, compose
 		differs(declared || !realBridge, "driver_opts."+option) // a project leaves out the options of a bridge
 	}
 	differs(wanted.IPAM != nil && cmp.Or(wanted.IPAM.Driver, "default") != "default", "ipam.driver")
+	if len(have.IPAM.Config) == 0 { // another deploy has just created it
+		return changed
+	}
 	differs(!inPools(have, subnetsOf(wanted.IPAM), func(c network.IPAMConfig) string { return c.Subnet }), "ipam.config.*.subnet")
 	differs(!inPools(have, listOf(wanted, optionGateway), func(c network.IPAMConfig) string { return c.Gateway }), "ipam.config.*.gateway")
 	differs(!inPools(have, listOf(wanted, optionRange), func(c network.IPAMConfig) string { return c.IPRange }), "ipam.config.*.ip_range")
