@@ -83,6 +83,9 @@ func parseTmpfs(text string) (m mount.Mount, err error) {
 			m.TmpfsOptions.Options = [][]string{{key}}
 		case key == "size" && !strings.HasSuffix(value, "%"):
 			m.TmpfsOptions.SizeBytes, err = units.RAMInBytes(value)
+			if m.TmpfsOptions.SizeBytes == 0 && strings.ContainsAny(value, "123456789") { // 0 is no limit
+				err = errors.New("the size is less than a byte: add the unit k, m or g")
+			}
 		case key == "mode":
 			var mode uint64
 			mode, err = strconv.ParseUint(value, 8, 12)

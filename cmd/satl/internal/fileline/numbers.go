@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/docker/go-units"
 	"github.com/sirupsen/logrus"
 )
 
@@ -23,6 +24,8 @@ var countKeys = []string{
 	"deploy.resources.reservations.generic_resources.*.discrete_resource_spec.value",
 }
 
+var ulimitKeys = []string{"ulimits.*", "ulimits.*.soft", "ulimits.*.hard"}
+
 var modeKeys = []string{"secrets.*.mode", "configs.*.mode", "volumes.*.tmpfs.mode"}
 
 // CheckNumbers returns an error for a number that the loaders would drop, or read as another one than its author means.
@@ -33,7 +36,7 @@ func (f *Files) CheckNumbers() error {
 		for _, rule := range []struct {
 			keys    []string
 			problem func(node) string
-		}{{SizeKeys, f.sizeProblem}, {countKeys, f.countProblem}, {modeKeys, modeProblem}} {
+		}{{SizeKeys, f.sizeProblem}, {countKeys, f.countProblem}, {ulimitKeys, ulimitProblem}, {modeKeys, modeProblem}} {
 			for _, key := range rule.keys {
 				if err := checkScalars(definitions, "services."+service, key, rule.problem); err != nil {
 					return err
@@ -82,7 +85,9 @@ func (f *Files) isUncountable(n node) bool {
 }
 
 func (f *Files) sizeProblem(n node) string {
-	if !f.isUncountable(n) {
+	bytes, err := units.RAMInBytes(f.value(n))
+	roundsToZero := err == nil && bytes == 0 && strings.ContainsAny(f.value(n), "123456789") // which is no limit
+	if !f.isUncountable(n) && !roundsToZero {
 		return ""
 	}
 	return f.value(n) + " is no whole number of bytes\nWrite a number and the unit K, M or G, such as 512M or 1.5G."
@@ -93,6 +98,14 @@ func (f *Files) countProblem(n node) string {
 		return ""
 	}
 	return f.value(n) + " is no whole number\nWrite one such as 2."
+}
+
+// ulimitProblem refuses even a whole number such as 1e3, on which the loaders panic.
+func ulimitProblem(n node) string {
+	if n.value.ShortTag() != "!!float" {
+		return ""
+	}
+	return n.value.Value + " is not written as a whole number\nWrite only digits, such as 1000."
 }
 
 // usualMode matches the digits of a mode such as 640 or 1777. It matches no usual mode in its decimal form, as `config` prints it.
