@@ -246,6 +246,9 @@ func (c *controller) Start(ctx context.Context) error {
 			return interrupted(ctx, fmt.Errorf("start container: %w", err))
 		}
 	}
+	if err := c.followSuspension(ctx, ctr); err != nil {
+		return err
+	}
 	long := time.AfterFunc(longStartAfter-time.Since(ctr.record().Started), ctr.changed.Notify)
 	defer long.Stop()
 	return c.executor.volumes.watching(ctx, ctr, func() error { return c.await(ctx, ctr, true) })
@@ -257,6 +260,9 @@ func (c *controller) Wait(ctx context.Context) error {
 	ctr, ok := c.executor.registry.byID(c.id)
 	if !ok {
 		return c.removedError()
+	}
+	if err := c.followSuspension(ctx, ctr); err != nil {
+		return err
 	}
 	if c.standby.Load() && ctr.record().Canary != swarmspec.CanaryStandby { // the next report stops the old task of its slot
 		c.executor.backends.update(ctx, ctr)

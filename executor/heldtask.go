@@ -9,6 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
@@ -17,6 +18,7 @@ import (
 
 // A backup tool stops the container of a Compose service, copies its volume, and starts it again. Meanwhile the node holds
 // the task: as in a pause, it stays RUNNING for the leader, and so gets no successor. That needs no leader.
+// The node also holds the tasks that the leader suspends for `satl compose stop`: see suspendedtask.go.
 
 // assignmentWait is how long a start waits until a new daemon has got the task, which may have a successor by now.
 const assignmentWait = 30 * time.Second
@@ -46,7 +48,9 @@ func (c *Container) holdable() bool {
 func (s *supervisor) hold(c *Container) {
 	c.mu.Lock()
 	held := c.rec.State.Up() && c.mayHold()
-	c.rec.Held = c.rec.Held || held
+	if held && !c.rec.Held {
+		c.rec.Held, c.rec.Suspended = true, false
+	}
 	c.mu.Unlock()
 	if held {
 		s.records.saveAsync(c) // the disk may be full
@@ -97,6 +101,8 @@ func (s *supervisor) startHeld(ctx context.Context, c *Container) error {
 		return nil
 	case !rec.Waits() || !c.holdable():
 		return errReplaced(rec)
+	case taskstate.Suspended(c.assignment().Annotations.Labels):
+		return fault.Conflict("container %s belongs to service %s, which is stopped: start that with `satl compose start`", rec.Name, rec.ServiceName)
 	case s.shuttingDown():
 		return errShuttingDown
 	}

@@ -45,6 +45,7 @@
 //	jobs and migrations                         internal/job
 //	restarts, drains, unhealthy tasks, moves    restarts.go, drain.go, unhealthy.go, balance.go
 //	tasks of Down nodes; changes in place       absent.go; inplace.go
+//	tasks of a stopped Compose service          suspend.go
 //	the planners, and their order               plan.go
 //
 // A new cause of replacement is a row in cause.go. If its successor is a stand-in, a case in standInCause says when it applies.

@@ -57,6 +57,11 @@ func Plan(v View, now time.Time) (changes []Change, next time.Time) {
 
 // plan is Plan. If there are no changes, it also returns the guard's refusals.
 func plan(v View, now time.Time) intent.Result {
+	if v.Service != nil {
+		if result, decided := planSuspension(v, now); decided {
+			return result
+		}
+	}
 	s := snapshot.New(v, now)
 	if v.Service == nil {
 		return firstChanges(s, planOrphans)

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/internal/volumestate"
+	"satld/internal/model/condition"
 	"satld/internal/model/replica"
 	"satld/internal/model/traits"
 	"satld/internal/store/records"
@@ -214,7 +215,7 @@ func (v *allocView) readWriters(tx store.ReadTx) {
 		current[s.ID] = s.SpecVersion
 	}
 	for t := range storepeek.EachTask(tx) {
-		if t.Status.State > api.TaskStateRunning || !mayHaveRun(t) || !writesData(t) {
+		if t.Status.State > api.TaskStateRunning || !mayHaveRun(t) || !writesData(t) || condition.Rests(t) {
 			continue
 		}
 		if own, wanted := orchestrator.SpecVersion(t), current[t.ServiceID]; own == nil || wanted == nil || *own != *wanted {

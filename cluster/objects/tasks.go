@@ -18,6 +18,7 @@ import (
 	"satld/internal/model/jobrun"
 	"satld/internal/model/liveness"
 	"satld/internal/model/rolloutstate"
+	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
@@ -88,7 +89,7 @@ func withoutOutdated(c Store, tasks []*api.Task) (current []*api.Task) {
 	c.Store().View(func(tx store.ReadTx) {
 		for _, t := range tasks {
 			switch svc := storepeek.Service(tx, t.ServiceID); {
-			case svc == nil:
+			case svc == nil, taskstate.Suspended(t.Annotations.Labels):
 			case !orchestrator.IsOutdated(t, svc, storepeek.Node(tx, t.NodeID)):
 				current = append(current, t)
 				if t.DesiredState <= api.TaskStateRunning {

@@ -130,7 +130,7 @@ func (o *Operator) together(ctx context.Context, c *copier, name string) (names 
 			if slices.ContainsFunc(tasks, func(known *api.Task) bool { return known.ID == t.ID }) {
 				continue
 			}
-			if condition.Held(t) { // the move would delete what a backup tool may be copying
+			if condition.Held(t) && !condition.Of(t).Suspended { // the move would delete what a backup tool may be copying
 				return nil, nil, errdefs.ErrConflict.WithMessage(fmt.Sprintf("the container of task %s was stopped, perhaps for a backup: start it first", orchestrator.Name(t)))
 			}
 			if dir := t.Annotations.Labels[swarmspec.LabelDirectory]; dir != "" {

@@ -10,7 +10,6 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
-	"satld/cluster/objects"
 	"satld/internal/model/condition"
 	"satld/internal/model/facts"
 	"satld/internal/model/taskstate"
@@ -65,7 +64,7 @@ func (in Input) isComing(tx store.ReadTx, svc *api.Service, known map[string]boo
 	}
 	known[svc.ID] = false // for a cycle
 	// It gets no Served: a database that is down while it recovers is still coming.
-	other := Input{ServiceView: objects.ServiceView{Service: svc, Tasks: storepeek.TasksOf(tx, svc.ID), Nodes: in.Nodes}, Now: in.Now}
+	other := Input{ServiceView: viewOf(tx, svc, in.Nodes), Now: in.Now}
 	other.lookAtOthers(tx, known)
 	d := Of(other)
 	runs := d.Job && slices.ContainsFunc(other.Tasks, func(t *api.Task) bool { return t.Status.State <= api.TaskStateRunning })

@@ -23,6 +23,7 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/model/condition"
+	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
@@ -437,6 +438,8 @@ func (in Input) summary(d satl.Diagnosis, completed uint64) string {
 		return "completed"
 	case d.Job && d.Rollout != nil:
 		return d.Rollout.Message
+	case facts.KeepsContainers(&in.Service.Spec):
+		return "stopped"
 	case d.Desired == 0:
 		return "no task is desired"
 	case rollout.Trigger == rolloutstate.Automatic && d.LastFailure != nil:

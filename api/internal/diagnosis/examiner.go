@@ -113,8 +113,7 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 			}
 		}
 		for _, svc := range services {
-			view := objects.ServiceView{Service: svc, Tasks: storepeek.TasksOf(tx, svc.ID), Nodes: nodes}
-			in := Input{ServiceView: view, Now: now, Selected: len(ids) > 0, Silent: silent}
+			in := Input{ServiceView: viewOf(tx, svc, nodes), Now: now, Selected: len(ids) > 0, Silent: silent}
 			in.Jobs, in.Needs = in.awaitedJobs(tx), needs(tx, svc)
 			in.hidden = in.hiddenFromPeers(storepeek.EachService(tx))
 			in.neighbours = in.readNeighbours(tx)

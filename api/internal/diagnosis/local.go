@@ -116,7 +116,8 @@ func localInputs(containers []executor.Snapshot, node *api.Node, lost, now time.
 	services, slots := map[string]Input{}, map[[2]string]bool{}
 	for _, c := range containers {
 		wanted := c.State.Live() && !c.Stopping || c.State == executor.Restarting || c.Condition.Holds&condition.Stopped != 0 || c.Finished.After(lost)
-		if c.TaskID == "" || c.NodeID != node.ID || !wanted {
+		stoppedOnPurpose := c.Condition.Suspended && c.Condition.Holds&condition.Stopped != 0
+		if c.TaskID == "" || c.NodeID != node.ID || !wanted || stoppedOnPurpose {
 			continue
 		}
 		t := taskOf(c)

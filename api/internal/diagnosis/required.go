@@ -14,7 +14,6 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
-	"satld/cluster/objects"
 	"satld/healthcheck"
 	"satld/internal/model/condition"
 	"satld/internal/model/jobrun"
@@ -69,7 +68,7 @@ func (in Input) readUpSince(tx store.ReadTx) map[string]time.Time {
 		if svc == nil {
 			continue
 		}
-		other := Input{ServiceView: objects.ServiceView{Service: svc, Tasks: storepeek.TasksOf(tx, svc.ID), Nodes: in.Nodes}, Now: in.Now}
+		other := Input{ServiceView: viewOf(tx, svc, in.Nodes), Now: in.Now}
 		if d := Of(other); d.State == satl.Healthy && (d.Serving > 0 || !slices.ContainsFunc(other.Tasks, jobrun.Active)) {
 			up[name] = d.Since
 		}

@@ -48,6 +48,10 @@ func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *Handler) renderTasks(ctx context.Context, f *api.ListTasksRequest_Filters, r reader) ([]swarm.Task, error) {
+	wanted := f.DesiredStates
+	if slices.Contains(wanted, api.TaskStateShutdown) && !slices.Contains(wanted, api.TaskStateRunning) {
+		f.DesiredStates = append([]api.TaskState{api.TaskStateRunning}, wanted...) // see desiredState
+	}
 	found, err := h.findTasks(ctx, f, r != onlooker)
 	if err != nil {
 		return nil, err
@@ -55,6 +59,9 @@ func (h *Handler) renderTasks(ctx context.Context, f *api.ListTasksRequest_Filte
 	tasks := make([]swarm.Task, 0, len(found))
 	view := h.newTaskView(r)
 	for _, t := range found {
+		if len(wanted) > 0 && !slices.Contains(wanted, desiredState(t)) {
+			continue
+		}
 		shown, err := view.render(t, time.Now())
 		if err != nil {
 			return nil, err
@@ -135,7 +142,7 @@ func (h *Handler) inspectTask(w http.ResponseWriter, r *http.Request) error {
 // waits for its restart says for how long.
 func (v taskView) render(t *api.Task, now time.Time) (swarm.Task, error) {
 	asked := *t
-	asked.Spec, asked.Status.State = *orchestrator.SpecOf(t), v.state(t)
+	asked.Spec, asked.DesiredState, asked.Status.State = *orchestrator.SpecOf(t), desiredState(t), v.state(t)
 	out, err := convert.TaskFromGRPC(asked)
 	if err != nil {
 		return out, err
@@ -159,6 +166,7 @@ func (v taskView) render(t *api.Task, now time.Time) (swarm.Task, error) {
 	if swarmspec.CanaryOf(t) != swarmspec.NoCanary && t.Status.State == api.TaskStateRunning && t.DesiredState == api.TaskStateRunning {
 		out.Status.Err = cmp.Or(out.Status.Err, "canary, not promoted yet") // the only free text in `docker service ps`
 	}
+	showSuspension(&out, t)
 	return out, nil
 }
 

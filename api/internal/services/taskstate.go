@@ -54,8 +54,34 @@ func (h *Handler) newTaskView(r reader) taskView {
 	return taskView{store: h.Cluster.Store(), reader: r, served: map[string]bool{}}
 }
 
+// desiredState returns the desired state that clients see. A suspended task only keeps RUNNING because it may resume.
+func desiredState(t *api.Task) api.TaskState {
+	if taskstate.Suspended(t.Annotations.Labels) {
+		return max(t.DesiredState, api.TaskStateShutdown)
+	}
+	return t.DesiredState
+}
+
+// showSuspension corrects the status of a task that was stopped with its service, or is started again with it. Neither is an error.
+func showSuspension(out *swarm.Task, t *api.Task) {
+	c := condition.Of(t)
+	if !c.Suspended {
+		return
+	}
+	out.Status.Err = ""
+	if status := out.Status.ContainerStatus; status != nil && condition.Held(t) && c.Stop == condition.Live {
+		status.PID = 0
+	}
+}
+
 // state returns the state in which clients see a task. It does not depend on which tasks they have asked for.
 func (v taskView) state(t *api.Task) api.TaskState {
+	if condition.Rests(t) {
+		return api.TaskStateShutdown
+	}
+	if taskstate.Suspended(t.Annotations.Labels) {
+		return t.Status.State // it is stopping, or has ended
+	}
 	c := condition.Of(t)
 	if kind := swarmspec.CanaryOf(t); kind == swarmspec.CanaryStandby || kind != swarmspec.NoCanary && v.reader != onlooker {
 		c.Holds |= condition.Canary // its node may not know yet
@@ -103,7 +129,8 @@ func (h *Handler) countServing(svc *swarm.Service) {
 					counts.RunningTasks -= min(counts.RunningTasks, 1)
 				}
 			}
-			if canary && svc.Spec.Mode.Global != nil && t.DesiredState == api.TaskStateRunning && !liveness.Absent(t) {
+			noReplica := canary || taskstate.Suspended(t.Annotations.Labels)
+			if noReplica && svc.Spec.Mode.Global != nil && t.DesiredState == api.TaskStateRunning && !liveness.Absent(t) {
 				counts.DesiredTasks -= min(counts.DesiredTasks, 1)
 			}
 		}

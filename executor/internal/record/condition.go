@@ -16,7 +16,7 @@ import (
 // Condition returns what the record says about the container. nodeUnready means that an operator has withdrawn its node.
 func (r Record) Condition(nodeUnready bool) condition.Condition {
 	if r.Waits() { // how its last run ended is no failure
-		return condition.Condition{Holds: condition.Paused | condition.Stopped}
+		return condition.Condition{Holds: condition.Paused | condition.Stopped, Suspended: r.Suspended}
 	}
 	c := condition.Condition{Outage: r.Outage, Streak: r.Canary != swarmspec.NoCanary && r.FailingProbes > 0, Restarts: r.Alone.Own}
 	switch {
@@ -41,6 +41,7 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 	hold(condition.NodeUnready, nodeUnready)
 	hold(condition.Paused, r.State == Paused && !r.Frozen) // a frozen one answers soon
 	hold(condition.Paused|condition.Stopped, r.Held && r.Phase.Stops())
+	c.Suspended = r.Suspended && r.State.Live() && (r.Held || !r.Phase.Passed())
 	switch {
 	case r.State == Restarting:
 		c.Stop, c.Cause, c.Outage = condition.Restarting, r.cause(), r.excusedExit()

@@ -111,6 +111,7 @@ type Record struct {
 	Discarded bool   // its task is no longer assigned to this node: remove the container when it has ended
 	OfCompose bool   `json:",omitempty"` // see facts.OfCompose
 	Held      bool   `json:",omitempty"` // a client has stopped it, or is doing so, and its task does not end with it
+	Suspended bool   `json:",omitempty"` // its last hold is or was that of a suspended task, so it needs no client's start
 
 	Canary swarmspec.CanaryTraffic `json:",omitempty"` // until its task is promoted
 

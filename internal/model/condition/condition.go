@@ -40,6 +40,9 @@ type Condition struct {
 	Starved    bool          `json:",omitzero"` // its probes are slow, and other work on its node keeps it or satld from the CPUs
 	Waived     bool          `json:",omitzero"` // it runs without the HEALTHCHECK of its image, which has never passed in its service
 
+	// Suspended means that its container is or was held for the stop of its service, and has not passed its probes since.
+	Suspended bool `json:",omitzero"`
+
 	// PullError is why the last attempt to get its image has failed, while it is PREPARING and its node tries again.
 	PullError string `json:",omitempty"`
 

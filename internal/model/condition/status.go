@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/taskstate"
 )
 
 // A status has no field for a condition, so it travels in AppliedBy, which no client sees. The leaders
@@ -54,4 +56,12 @@ func Serving(t *api.Task) bool {
 // Held reports whether a client has stopped the container of a task, which waits for its start.
 func Held(t *api.Task) bool {
 	return t.Status.State <= api.TaskStateRunning && Of(t).Holds&Stopped != 0
+}
+
+// Rests reports whether a task is suspended, its node knows that, and its container has stopped.
+func Rests(t *api.Task) bool {
+	if !taskstate.Suspended(t.Annotations.Labels) || !Held(t) {
+		return false
+	}
+	return Of(t).Suspended && Of(t).Stop == Live
 }

@@ -11,6 +11,7 @@
 package facts
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/docker/docker/api/types/swarm"
@@ -28,6 +29,7 @@ const (
 	itemDockerTimes   = "docker-times"
 	itemOneByOne      = "one-by-one"
 	itemNoParallelism = "no-parallelism" // only in requests
+	prefixKept        = "kept-"          // a number follows
 	prefixUnset       = "unset-"         // the name of a setting follows
 )
 
@@ -46,6 +48,9 @@ type Record struct {
 	OneByOne bool
 	// Stopped means that it is scaled to 0, or that `satl compose stop` has stopped it in another way.
 	Stopped bool
+	// Kept is how many replicas it had before `satl compose stop`, which keeps their containers. A global service has 1.
+	// It is 0 unless it was stopped in that way.
+	Kept uint64
 	// Filled has the settings that the preset has written into the spec. Clients send these back with an update, which
 	// may rule them out: start-first must not outlast the addition of a volume.
 	Filled Settings
@@ -63,6 +68,7 @@ func OfRequest(spec *swarm.ServiceSpec) Record {
 		DockerTimes: DockerTimes(spec.Labels),
 		OneByOne:    OneByOne(spec.Labels),
 		Stopped:     requestStopped(spec),
+		Kept:        requestKept(spec),
 		Filled:      Filled(spec.Labels),
 		Unset:       listedSettings(spec.Labels[Label], prefixUnset),
 	}
@@ -152,6 +158,9 @@ func (r Record) putLabels(spec *swarm.ServiceSpec) {
 	}
 	if r.OneByOne {
 		items = append(items, itemOneByOne)
+	}
+	if r.Kept > 0 {
+		items = append(items, prefixKept+strconv.FormatUint(r.Kept, 10))
 	}
 	for _, name := range r.Unset.names() {
 		items = append(items, prefixUnset+name)

@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
@@ -47,12 +49,51 @@ func hasStopMark(labels map[string]string, constraints []string) bool {
 	return labels[labelSavedSchedule] != "" || slices.Contains(constraints, noNode)
 }
 
-// Stop stops a replicated or global service, or suspends the schedule of a cron job.
+// KeepsContainers reports whether Record.Kept of a stored service is set.
+func KeepsContainers(spec *api.ServiceSpec) bool {
+	return Stopped(spec) && keptIn(spec.Annotations.Labels) > 0
+}
+
+func requestKept(spec *swarm.ServiceSpec) uint64 {
+	if !requestStopped(spec) {
+		return 0 // a scale or a client of an earlier release has started it
+	}
+	return keptIn(spec.Labels)
+}
+
+func keptIn(labels map[string]string) uint64 {
+	for item := range strings.SplitSeq(labels[Label], ",") {
+		if text, ok := strings.CutPrefix(item, prefixKept); ok {
+			n, err := strconv.ParseUint(text, 10, 32)
+			if err == nil {
+				return n
+			}
+		}
+	}
+	return 0
+}
+
+// putKept changes Record.Kept, and leaves the other items of Label alone.
+func putKept(spec *swarm.ServiceSpec, n uint64) {
+	items := slices.DeleteFunc(strings.Split(spec.Labels[Label], ","), func(item string) bool {
+		return item == "" || strings.HasPrefix(item, prefixKept)
+	})
+	if n > 0 {
+		items = append(items, prefixKept+strconv.FormatUint(n, 10))
+	}
+	spec.Labels = maps.Clone(spec.Labels)
+	putLabel(spec, Label, strings.Join(items, ","))
+}
+
+// Stop stops a replicated or global service and keeps its containers, or suspends the schedule of a cron job.
 func Stop(spec *swarm.ServiceSpec) {
 	switch {
+	case IsScaledToZero(spec):
 	case spec.Mode.Replicated != nil:
+		putKept(spec, *cmp.Or(spec.Mode.Replicated.Replicas, new(uint64(1))))
 		spec.Mode.Replicated = &swarm.ReplicatedService{Replicas: new(uint64)}
 	case spec.Mode.Global != nil:
+		putKept(spec, 1)
 		p := placementOf(spec)
 		p.Constraints = append(Constraints(p.Constraints), noNode)
 	default:
@@ -74,6 +115,7 @@ func keepStopped(spec *swarm.ServiceSpec) {
 
 // Start undoes Stop. Only a replicated service needs the number of its replicas.
 func Start(spec *swarm.ServiceSpec, replicas uint64) {
+	putKept(spec, 0)
 	switch {
 	case spec.Mode.Replicated != nil:
 		spec.Mode.Replicated = &swarm.ReplicatedService{Replicas: &replicas}

@@ -34,6 +34,7 @@ const (
 	LabelGranted   = "satl.replace.granted"
 	labelMisplaced = "satl.misplaced"
 	labelEvicted   = "satl.evicted"
+	labelSuspended = "satl.suspended"
 
 	labelDraining      = "satl.drain.since"
 	labelStandInFailed = "satl.drain.failed"
@@ -75,6 +76,9 @@ func Of(t *api.Task) (s State) {
 	s.Restart.Used = restart.TallyOf(t.Annotations.Labels) // nodes read it too
 	return s
 }
+
+// Suspended returns Stop.Suspended from the labels of a task.
+func Suspended(labels map[string]string) bool { return labels[labelSuspended] != "" }
 
 // Update changes the state of a task, which must not be shared with the store. It writes only the labels whose
 // fields change, so it keeps labels and values that it does not know.
@@ -143,6 +147,8 @@ func (s *State) decode(key, value string) {
 		s.Stop.Misplaced = value != ""
 	case labelEvicted:
 		s.Stop.Evicted = value != ""
+	case labelSuspended:
+		s.Stop.Suspended = value != ""
 
 	case labelDraining:
 		s.Drain.Since = parseTime(value)
@@ -236,6 +242,7 @@ func (s *State) encode() []label {
 		optional(LabelGranted, formatTime(s.Stop.GrantedAt)),
 		optional(labelMisplaced, formatFlag(s.Stop.Misplaced)),
 		optional(labelEvicted, formatFlag(s.Stop.Evicted)),
+		optional(labelSuspended, formatFlag(s.Stop.Suspended)),
 
 		optional(labelDraining, formatTime(s.Drain.Since)),
 		optional(labelStandInFailed, formatTime(s.Drain.StandInFailedAt)),

@@ -68,6 +68,8 @@ var releasedLabels = map[string]string{
 	"satl.restart.lasted":     "true",
 	"satl.restart.excused-by": "migrate",
 	"satl.rollout.replaces":   "old",
+	// 0.8.0
+	"satl.suspended": "true",
 }
 
 var releasedState = State{
@@ -80,7 +82,7 @@ var releasedState = State{
 		ID: "2026-03-04T05:00:00Z/42", ProvenAt: at(2), FailedIn: "2026-03-04T04:00:00Z/41", FailureReason: "still starting after 1m",
 		Canary: "none", PromotedAt: at(9), Replaces: "old",
 	},
-	Stop:      Stop{OrderedAt: at(3), GrantedAt: at(4), Misplaced: true, Evicted: true},
+	Stop:      Stop{OrderedAt: at(3), GrantedAt: at(4), Misplaced: true, Evicted: true, Suspended: true},
 	Drain:     Drain{Since: at(6), StandInFailedAt: at(7), StandInError: "its node became unavailable", Stays: true, StandsInFor: "drained", Relocated: true},
 	Rebalance: Rebalance{Replaces: "moved", NodeID: "n2", FailedAt: at(5)},
 	Resize:    Resize{Previous: &Limits{MemoryBytes: 1024, NanoCPUs: 5e8, Pids: 10}, Refused: &Limits{}},
@@ -121,6 +123,7 @@ func TestFlags(t *testing.T) {
 	for key, state := range map[string]State{
 		"satl.absent": {Absent: true}, "satl.evicted": {Stop: Stop{Evicted: true}}, "satl.misplaced": {Stop: Stop{Misplaced: true}},
 		"satl.shutdown.stays": {Drain: Drain{Stays: true}}, "satl.drain.relocated": {Drain: Drain{Relocated: true}}, "satl.job.timed-out": {Job: Job{TimedOut: true}},
+		"satl.suspended": {Stop: Stop{Suspended: true}},
 	} {
 		checkForm(t, map[string]string{key: "true"}, state)
 	}

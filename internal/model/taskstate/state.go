@@ -119,6 +119,8 @@ type Stop struct {
 	Misplaced bool
 	// Evicted is set if it was stopped because another task needs its room.
 	Evicted bool
+	// Suspended is set while its service is stopped. Its node then keeps its container, and does not run it.
+	Suspended bool
 }
 
 // Drain is a task's part in the drain or shutdown of a node.

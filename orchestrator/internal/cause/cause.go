@@ -51,6 +51,7 @@ var (
 	Interrupted     = define(Rules{Text: "attempt has ended"})
 	TimedOut        = define(Rules{Text: "job has timed out"})
 	ServiceRemoved  = define(Rules{Text: "service was removed"})
+	ServiceStopped  = define(Rules{Text: "service was stopped"})
 )
 
 // table has the rules by cause. A Set has room for 64 of them.

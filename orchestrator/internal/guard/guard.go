@@ -152,7 +152,7 @@ func isBound(s *snapshot.Snapshot, t *snapshot.Task) bool {
 		return false // the user has chosen start-first
 	}
 	switch { // what the operator has asked for
-	case t.Slot.Surplus, t.Has(cause.VolumeLost):
+	case t.Slot.Surplus, t.State.Stop.Suspended, t.Has(cause.VolumeLost):
 		return false
 	case t.Has(cause.Drain) && view.DrainLimit(t.Node) == 0:
 		return false

@@ -102,7 +102,7 @@ func vacating(tx store.ReadTx, nodes map[string]*api.Node) map[string]bool {
 			continue
 		}
 		busy[id] = slices.ContainsFunc(storepeek.TasksOn(tx, id), func(t *api.Task) bool {
-			if !task.Occupies(t) {
+			if !task.Occupies(t) || taskstate.Suspended(t.Annotations.Labels) {
 				return false
 			}
 			service := storepeek.Service(tx, t.ServiceID)

@@ -30,6 +30,8 @@ type View struct {
 	Balance *Balance             // nil unless its tasks may move
 	Free    Room                 // on the nodes of tasks that reserve less than the service wants
 	Awaits  []string             // services that must be healthy before its first tasks start, and are not
+	// Suspended has the tasks that a stopped service keeps. They are not among Tasks, except in a Bare view.
+	Suspended []*api.Task
 	// Vacating has the IDs of the draining nodes on which tasks of any service still have to move or finish.
 	Vacating map[string]bool
 
@@ -95,6 +97,7 @@ func Of(tx store.ReadTx, serviceID, leader string) View {
 			v.Nodes[n.ID] = asSeenBy(n, leader)
 		}
 	}
+	v.setSuspendedAside()
 	drains := v.drains()
 	tasksMayMove := v.Balance != nil || drains
 	needsAllNodes := tasksMayMove || specs.PerNode(v.Service)
@@ -111,6 +114,20 @@ func Of(tx store.ReadTx, serviceID, leader string) View {
 		v.readDependencies()
 	}
 	return v
+}
+
+// setSuspendedAside fills Suspended. The tasks of a removed service are all alike.
+func (v *View) setSuspendedAside() {
+	if v.Service == nil {
+		return
+	}
+	v.Tasks = slices.DeleteFunc(v.Tasks, func(t *api.Task) bool {
+		suspended := taskstate.Suspended(t.Annotations.Labels)
+		if suspended {
+			v.Suspended = append(v.Suspended, t)
+		}
+		return suspended
+	})
 }
 
 // yetToServe reports whether a task of a slot should serve, and does not.
@@ -148,6 +165,7 @@ func All(tx store.ReadTx, leader string) map[string]View {
 	balance := sync.OnceValue(func() *Balance { return BalanceOf(tasks) })
 	for _, s := range services {
 		v := views[s.ID]
+		v.setSuspendedAside()
 		if specs.Rebalances(s) {
 			v.Balance = balance()
 		}

@@ -90,7 +90,7 @@ func TestComposeCommands(t *testing.T) {
 	manager.ExpectSatl(0, "healthy", "status shop_agent")
 	compose("start", "Starting service shop_agent")
 	expect("the version after start", version(), "1 1 1")
-	expect("tasks after start", fmt.Sprint(len(manager.Running("shop_web")), len(manager.Running("shop_agent"))), "1 2")
+	expect("tasks after start", fmt.Sprint(len(manager.Running("shop_web")), len(manager.Running("shop_agent"))), "2 2")
 	expect("volumes after start", volumes(), placed)
 	expect("the started schedule", schedule(), "@every 24h")
 	first = web()

@@ -240,7 +240,6 @@ func TestComposeCommandsReachAWorker(t *testing.T) {
 	p.prints("", "ls -q")
 	p.expect(0, "shop_db.1", "ps -a")
 	p.expect(0, "shop_web.1", "ps -a")
-	p.expect(0, "shop_db is stopped", "logs db")
 
 	p.expect(0, "", "down -v web")
 	p.expect(0, "", "start db")

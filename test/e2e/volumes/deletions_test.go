@@ -144,7 +144,7 @@ services:
     deploy: {update_config: {monitor: 100ms}, placement: {constraints: [node.role==worker]}}
 `)
 	manager.ExpectSatl(0, "", compose+"up")
-	manager.ExpectSatl(0, "", compose+"stop")
+	manager.ExpectSatl(0, "", "service scale shop_db=0")
 	awaitNoContainer(worker)
 	worker.Docker("volume", "create", "unused")
 	worker.Docker("volume", "create", "--opt", "mode=0700", "tuned")

@@ -13,6 +13,7 @@ import (
 	"satld/api/satl"
 	"satld/internal/host/display"
 	"satld/internal/model/depends"
+	"satld/internal/model/facts"
 	"satld/internal/model/traits"
 	"satld/internal/util/escape"
 )
@@ -135,7 +136,8 @@ func (p *Plan) foresee(ctx context.Context, s *Service) (satl.Preview, error) {
 	s.replaced = preview.Restarts
 	follows := slices.ContainsFunc(s.After, func(d depends.Dependency) bool { return d.Restart && p.named(d.Name)[0].replaced })
 	lasts := !s.OneOff && !traits.RequestLifetime(&s.declared).IsJob()
-	startsAgain := follows && lasts || s.repeated
+	stopped := facts.OfRequest(&s.Before.Spec).Stopped // its kept containers start after the dependency anyway
+	startsAgain := follows && lasts && !stopped || s.repeated
 	if err == nil && startsAgain && !preview.Restarts {
 		s.recreated = true
 		preview, err = p.Preview(ctx, s)

@@ -28,8 +28,7 @@ type intention struct {
 var intended = []intention{
 	{"`up` without `-d`", "stays attached, and prints the logs", "waits until the services are healthy, and exits", release, nil},
 	{"a container becomes unhealthy", "leaves it running", "takes it out of traffic, and replaces it", specification, nil},
-	{"a container starts again, after `stop`, `restart` or a crash", "keeps its files", "creates a new one, so only volumes and bind mounts keep their files", specification, newContainer},
-	{"`logs` after `stop`", "prints the earlier output", "warns that the output is gone, because `stop` scales to 0", release, nil},
+	{"a container starts again, after `restart` or a crash", "keeps its files", "creates a new one, so only volumes and bind mounts keep their files", specification, newContainer},
 	{"`ps` without options", "lists the running containers", "also lists earlier tasks, and in a pipe has the columns of `stack ps`", release, nil},
 	{"a service without `restart` crashes, or a server without `restart` exits", "leaves it stopped", "restarts it, unless you write `restart: \"no\"`", release, restartsByDefault},
 	{"a service has completed, and is unchanged", "runs it again with each `up`, `start` or `restart`, and when you `run` a service that depends on it", "runs it again only if you ask for that, as with `restart SERVICE`. A migration also runs again when `up` creates a service that the migration depends on", release, completesOnce},
@@ -44,7 +43,7 @@ var intended = []intention{
 
 // newContainer covers the marks that Docker has from before satl's container started.
 func newContainer(e evidence) bool {
-	return e.Aspect == Files && strings.HasSuffix(e.Docker, e.Satl)
+	return e.Aspect == Files && !e.before.keptFiles[e.Subject] && strings.HasSuffix(e.Docker, e.Satl)
 }
 
 func restartsByDefault(e evidence) bool {

@@ -27,10 +27,13 @@ type Judge struct {
 	project      *Project
 	docker, satl Facts             // after the previous step
 	lastStarted  map[string]string // by satl, for each service, since the project was last down
+	keptFiles    map[string]bool   // the services that a command has stopped while both engines had the same files
 }
 
 // NewJudge returns a judge for a project, to which the caller applies the steps.
-func NewJudge(p *Project) *Judge { return &Judge{project: p, lastStarted: map[string]string{}} }
+func NewJudge(p *Project) *Judge {
+	return &Judge{project: p, lastStarted: map[string]string{}, keptFiles: map[string]bool{}}
+}
 
 // evidence is a difference with its circumstances.
 type evidence struct {
@@ -58,6 +61,14 @@ func (j *Judge) Faults(step Step, satl Facts) []Difference {
 
 // Advance ends a step that had no faults.
 func (j *Judge) Advance(step Step, satl Facts) {
+	for _, s := range j.project.Services {
+		switch ran := j.satl.Get(Runs, s.Name) != ""; {
+		case satl.Get(Runs, s.Name) != "":
+			delete(j.keptFiles, s.Name)
+		case ran && (step.Is("stop") || step.Is("kill")):
+			j.keptFiles[s.Name] = j.docker.Get(Files, s.Name) == j.satl.Get(Files, s.Name)
+		}
+	}
 	j.docker, j.satl = step.Docker, satl
 	if j.project.isWholeDown(step) {
 		clear(j.lastStarted)

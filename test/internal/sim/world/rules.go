@@ -79,6 +79,7 @@ func (s *service) checkStart(p *process) {
 	s.w.readSpecs()
 	p.checkReplica()
 	p.checkBackups()
+	p.checkResumed()
 	s.checkBudget(p)
 }
 

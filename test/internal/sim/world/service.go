@@ -37,7 +37,8 @@ type service struct {
 	doomed            bool                   // the operator has tried to remove it
 	outage            *outage                // nil unless its clients fail
 
-	replica replicaState
+	replica    replicaState
+	suspension suspension
 
 	placed map[string]bool // the IDs of its tasks that have got a node
 

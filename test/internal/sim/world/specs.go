@@ -120,6 +120,7 @@ func (s *service) read(stored *api.Service) {
 	if err != nil {
 		s.w.broken(sim.Runs, "spec of %s: %v", s.name, err)
 	}
+	s.readSuspension(stored, spec)
 	s.stopped = stored.Spec.GetGlobal() != nil && facts.Stopped(&stored.Spec)
 	s.cancelled = s.cancelled || s.stopped || replicas == 0 && !spec.Has(schedule.Global)
 	u := stored.UpdateStatus

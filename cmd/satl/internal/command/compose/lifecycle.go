@@ -35,7 +35,7 @@ const labelCanaries = "satl.update.canaries"
 
 // newComposeStop returns `satl compose stop`.
 func newComposeStop(docker command.Cli, project inProject) *cobra.Command {
-	cmd := &cobra.Command{Use: "stop [OPTIONS] [SERVICE...]", Short: "Stop the tasks of the project, and keep its services and volumes"}
+	cmd := &cobra.Command{Use: "stop [OPTIONS] [SERVICE...]", Short: "Stop the containers of the project, and keep them with their files and logs"}
 	timeout := addStopTimeout(cmd)
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
 		ctx := cmd.Context()

@@ -24,7 +24,7 @@ import (
 
 // newComposeStart returns `satl compose start`.
 func newComposeStart(docker command.Cli, project inProject) *cobra.Command {
-	cmd := &cobra.Command{Use: "start [OPTIONS] [SERVICE...]", Short: "Start stopped services, with as many replicas as the file says"}
+	cmd := &cobra.Command{Use: "start [OPTIONS] [SERVICE...]", Short: "Start the containers of stopped services again"}
 	flags := deployment.AddEditFlags(cmd)
 	cmd.Flags().Bool("wait", false, "Wait even with --detach")
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
@@ -49,7 +49,7 @@ func newComposeStart(docker command.Cli, project inProject) *cobra.Command {
 		for _, s := range all {
 			switch n, inFile := replicas[deploy.Key(s.Spec)]; {
 			case !isStopped(s.Spec) && !staysCrashed(s, tasks) && !slices.ContainsFunc(tasks, heldIn(s)):
-			case n > 0:
+			case inFile && replicasAtStart(s.Spec, n) > 0:
 				stopped = append(stopped, s)
 			case !inFile && len(args) == 0:
 				output.PrintLine(docker.Err(), "WARNING: service %s stays stopped: it is not in the file, or in no active profile", s.Spec.Name)
@@ -81,11 +81,16 @@ func heldIn(s swarm.Service) func(lifecycle.Task) bool {
 func withNewTasks(replicas map[string]uint64) func(*swarm.ServiceSpec) {
 	return func(spec *swarm.ServiceSpec) {
 		if isStopped(*spec) {
-			facts.Start(spec, replicas[deploy.Key(*spec)])
+			facts.Start(spec, replicasAtStart(*spec, replicas[deploy.Key(*spec)]))
 		} else {
 			spec.TaskTemplate.ForceUpdate++
 		}
 	}
+}
+
+// replicasAtStart returns how many replicas a stopped service starts with: those that it has kept, or else those of its file.
+func replicasAtStart(spec swarm.ServiceSpec, inFile uint64) uint64 {
+	return cmp.Or(facts.OfRequest(&spec).Kept, inFile)
 }
 
 // replicasOf returns how many replicas the file gives each service.
@@ -162,7 +167,7 @@ func restart(ctx context.Context, d deployment.Deployment, selected []swarm.Serv
 	var services []swarm.Service
 	var keys []string
 	for _, s := range selected {
-		if key := deploy.Key(s.Spec); isStopped(s.Spec) && replicas[key] == 0 {
+		if key := deploy.Key(s.Spec); isStopped(s.Spec) && replicasAtStart(s.Spec, replicas[key]) == 0 {
 			output.PrintLine(d.Docker.Err(), "WARNING: service %s stays stopped: the file gives it no replicas", s.Spec.Name)
 		} else {
 			services, keys = append(services, s), append(keys, key)

@@ -26,9 +26,7 @@ import (
 	satlcontainer "satld/cmd/satl/internal/command/container"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/deployment"
-	"satld/cmd/satl/internal/output"
 	"satld/cmd/satl/internal/taskview"
-	"satld/internal/model/facts"
 )
 
 // newComposeLogs returns `satl compose logs`, which runs `service logs` for several services at once.
@@ -62,11 +60,6 @@ func newComposeLogs(docker command.Cli, project inProject, file *pflag.Flag) *co
 		aligned := &alignedLogs{Cli: docker, timestamps: cmd.Flag("timestamps").Value.String() == "true"}
 		if err := aligned.measure(cmd.Context(), services); err != nil {
 			return err
-		}
-		for _, s := range services {
-			if facts.IsScaledToZero(&s.Spec) {
-				output.PrintLine(docker.Err(), "WARNING: %s is stopped, so its tasks and their logs are gone", s.Spec.Name)
-			}
 		}
 		var marked *taskview.Logs
 		if !*raw && taskview.ShowsLogs(docker) {
