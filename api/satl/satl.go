@@ -45,6 +45,8 @@ type Service struct {
 	Budget   Budget
 	Update   *swarm.UpdateStatus `json:",omitempty"`
 	FailOpen bool                // service label satl.traffic.fail-open
+	// HasData says whether it writes to a volume or a directory, also to an unnamed volume. Releases up to 0.7.0 leave it out.
+	HasData *bool `json:",omitempty"`
 }
 
 // Explanation describes the effects of a spec's probe. POST /satl/v1/health/explain

@@ -3198,6 +3198,9 @@ components:
         FailOpen:
           type: boolean
           description: service label satl.traffic.fail-open
+        HasData:
+          type: boolean
+          description: HasData says whether it writes to a volume or a directory, also to an unnamed volume. Releases up to 0.7.0 leave it out.
         ID:
           type: string
         Name:

@@ -15,6 +15,7 @@ import (
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/cluster/objects"
+	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -43,6 +44,7 @@ func (h *Handler) details(w http.ResponseWriter, r *http.Request) error {
 		ID: shown.ID, Name: shown.Spec.Name, Version: shown.Version.Index, Update: shown.UpdateStatus,
 		FailOpen: shown.Spec.Labels["satl.traffic.fail-open"] == "true",
 		Budget:   budgetOf(view, time.Now()),
+		HasData:  new(traits.OfService(&view.Service.Spec, traits.Current(view.Tasks)...).Stores()),
 	}
 	if shown.Spec.TaskTemplate.ContainerSpec == nil { // not a container, so no probe
 		return httpx.WriteJSON(w, http.StatusOK, &out)

@@ -19,6 +19,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
+	"satld/api/satl"
 	"satld/test/e2e/internal/harness"
 )
 
@@ -258,9 +259,8 @@ func TestComposeCommandsReachAWorker(t *testing.T) {
 	}
 }
 
-func TestComposeKeepsImagesAfterDown(t *testing.T) {
-	harness.Parallel(t)
-	var broken atomic.Bool
+// movingTag returns a tag in a new registry, and a function that points it to a version of the test's image.
+func movingTag(t *testing.T, broken *atomic.Bool) (tag string, push func(name string)) {
 	store := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if broken.Load() {
@@ -270,8 +270,8 @@ func TestComposeKeepsImagesAfterDown(t *testing.T) {
 		store.ServeHTTP(w, r)
 	}))
 	t.Cleanup(server.Close)
-	tag := strings.TrimPrefix(server.URL, "http://") + "/db:latest"
-	push := func(name string) {
+	tag = strings.TrimPrefix(server.URL, "http://") + "/db:latest"
+	return tag, func(name string) {
 		archive, err := harness.AppImage()
 		if err != nil {
 			t.Fatal(err)
@@ -284,6 +284,12 @@ func TestComposeKeepsImagesAfterDown(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+}
+
+func TestComposeKeepsImagesAfterDown(t *testing.T) {
+	harness.Parallel(t)
+	var broken atomic.Bool
+	tag, push := movingTag(t, &broken)
 	file := "name: shop\nconfigs: {version: {content: 'echo $${V:-1}'}}\n" +
 		"services:\n  db:\n    image: " + tag + "\n    configs: [version]\n    stop_signal: KILL\n    deploy: {update_config: {monitor: 100ms}}\n"
 	p := newUserProject(harness.Loaded(t), file+"    pull_policy: missing\n")
@@ -312,4 +318,49 @@ func TestComposeKeepsImagesAfterDown(t *testing.T) {
 		p.expect(0, "", "down")
 		upGives(version, "")
 	}
+}
+
+func TestMovedTagSparesData(t *testing.T) {
+	harness.Parallel(t)
+	tag, push := movingTag(t, new(atomic.Bool))
+	p := newUserProject(harness.Loaded(t), `name: shop
+x-app: &app {image: "`+tag+`", configs: [version], stop_signal: KILL, deploy: {update_config: {monitor: 100ms}}}
+configs: {version: {content: 'echo $${V:-1}'}}
+volumes: {rows: {}}
+services:
+  db: {<<: *app, volumes: ["rows:/rows"]}
+  cache: {<<: *app, volumes: [/cache]}
+  web: {<<: *app}
+`)
+	run := func(want string) {
+		t.Helper()
+		for i, service := range []string{"db", "cache", "web"} {
+			p.prints(strings.Fields(want)[i], "exec "+service+" sh /version")
+		}
+	}
+	push("app:1")
+	p.expect(0, "", "up")
+	p.expect(0, "", "exec cache touch /cache/file")
+	harness.Eventually(t, time.Minute, "the unnamed volume counts", func() bool {
+		var details satl.Service
+		p.MustCall(http.MethodGet, "/satl/v1/services/shop_cache", nil, &details)
+		return *details.HasData
+	})
+	first := p.OnlyContainer("shop_db").ID
+
+	push("app:2")
+	p.expect(0, "satl compose pull db", "up")
+	run("1 1 2")
+	p.expect(0, "", "rollback")
+	run("1 1 1")
+	if p.OnlyContainer("shop_db").ID != first {
+		t.Error("the database was restarted")
+	}
+	p.expect(0, "", "up")
+	p.expect(0, "", "down db web")
+	p.expect(0, "keeps its image", "up")
+	run("1 1 2")
+	p.expect(0, "", "pull -q")
+	p.expect(0, "", "up")
+	run("2 2 2")
 }

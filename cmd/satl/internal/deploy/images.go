@@ -14,6 +14,8 @@ import (
 
 	"github.com/distribution/reference"
 	"github.com/docker/docker/api/types/swarm"
+
+	"satld/internal/model/traits"
 )
 
 // Resolve says when registries are asked for the digests of images.
@@ -46,7 +48,7 @@ func (p *Plan) pinImages(ctx context.Context, stack Stack) error {
 	}
 	var searches []*search
 	for _, name := range slices.Sorted(maps.Keys(users)) {
-		q := &search{daemon: p.daemon, name: name, resolve: stack.Resolve, login: stack.Login}
+		q := &search{daemon: p.daemon, name: name, resolve: stack.Resolve, login: stack.Login, compose: stack.Compose}
 		if stack.Auth != nil {
 			var err error
 			if q.auth, err = stack.Auth(name); err != nil {
@@ -55,7 +57,7 @@ func (p *Plan) pinImages(ctx context.Context, stack Stack) error {
 		}
 		for _, s := range users[name] {
 			s.auth = q.auth
-			q.uses = append(q.uses, &use{task: &s.declared.TaskTemplate, before: s.Before, policy: stack.Pull[s.Key()]})
+			q.uses = append(q.uses, stack.useOf(s, name))
 		}
 		searches = append(searches, q)
 	}
@@ -82,6 +84,16 @@ func (p *Plan) pinImages(ctx context.Context, stack Stack) error {
 		q.fetch(ctx)
 	}
 	return ctx.Err()
+}
+
+// useOf returns how a service of the stack uses the name of its image.
+func (stack Stack) useOf(s *Service, name string) *use {
+	u := &use{task: &s.declared.TaskTemplate, before: s.Before, policy: stack.Pull[s.Key()], key: s.Key()}
+	u.declared = traits.OfRequest(&s.declared)
+	u.runsOnce = s.OneOff || u.declared.Lifetime.IsJob()
+	returns := s.Before == nil && stack.Compose // after `compose down`, the node's tag has its image: see KeepImage
+	u.mayKeep = (returns || usesImage(s.Before, name)) && !u.policy.isSet() && !stack.FollowTags
+	return u
 }
 
 // ImageChange is the image that a command gives to a single service.

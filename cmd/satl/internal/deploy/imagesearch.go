@@ -22,6 +22,7 @@ import (
 	"satld/cmd/satl/internal/typo"
 	"satld/internal/host/platform"
 	"satld/internal/model/credentials"
+	"satld/internal/model/traits"
 )
 
 // search finds the candidates for the name of an image, and gives each service that uses the name one of them.
@@ -33,6 +34,7 @@ type search struct {
 	auth    string
 	login   func(image string) (string, error) // may be nil
 	strict  bool                               // see candidates
+	compose bool                               // see Stack
 
 	node     *nodeImage
 	registry *pin
@@ -49,6 +51,13 @@ type use struct {
 	policy   PullPolicy
 	deployed *deployedImage
 	asks     bool // it wants the registry's answer
+
+	// These are about staying behind the registry: see keptimage.go.
+	key      string
+	mayKeep  bool // the user has neither changed its image line nor asked for the registry's image
+	declared traits.Description
+	runsOnce bool
+	keeps    bool
 }
 
 // gather finds the candidates. It prints nothing, so searches can run concurrently.
@@ -78,7 +87,7 @@ func (q *search) gather(ctx context.Context) (err error) {
 	if q.failure != nil && q.node == nil && shared == nil && digestOf(q.name) == "" {
 		q.meant = typo.OfImage(ctx, q.daemon, q.name)
 	}
-	return nil
+	return q.decideKeeping(ctx)
 }
 
 // onNode returns the image that has the tag on the daemon's node, or nil.
@@ -242,6 +251,14 @@ func (q *search) candidatesOf(u *use) candidates {
 	return c
 }
 
+func (q *search) choose(u *use) (_ pin, warning string, _ error) {
+	c := q.candidatesOf(u)
+	if last, moved := c.behindRegistry(); moved && u.keeps {
+		return last, q.keptWarning(u), nil
+	}
+	return c.choose()
+}
+
 // apply writes the chosen images into the specs, and prints each warning once.
 func (q *search) apply() error {
 	if q.warning != "" {
@@ -249,7 +266,7 @@ func (q *search) apply() error {
 	}
 	warned := map[string]bool{}
 	for _, u := range q.uses {
-		chosen, warning, err := q.candidatesOf(u).choose()
+		chosen, warning, err := q.choose(u)
 		if err != nil {
 			return err
 		}

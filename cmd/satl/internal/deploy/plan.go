@@ -68,6 +68,9 @@ type Stack struct {
 	MountsOf         func(service string) []mount.Mount // returns the mounts of such a service
 	Pull             map[string]PullPolicy              // by service
 
+	// FollowTags gives services with data the registry's image too.
+	FollowTags bool
+
 	// Path is that of the Compose file, which the cluster records.
 	Path string
 

@@ -126,6 +126,7 @@ func (d Deployment) Run(ctx context.Context) error {
 		d.Flags.timeout = timeLimit(atomicTimeout)
 	}
 	d.Stack.Atomic = d.Flags.Atomic
+	d.Stack.FollowTags = d.Flags.cmd.Flags().Changed("resolve-image") && d.Stack.Resolve == deploy.ResolveAlways
 	for i := range d.Stack.File.Services {
 		AddPreset(&d.Stack.File.Services[i], d.Flags.preset.Text)
 	}

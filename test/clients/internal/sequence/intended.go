@@ -38,7 +38,7 @@ var intended = []intention{
 	{"`down` without names", "leaves orphans and the services of inactive profiles running", "removes them too, and keeps their named volumes", release, removesWholeStack},
 	{"`pull` with `pull_policy: missing`", "skips an image that it has, unless the tag is `latest`", "pulls it, for the next `up`", release, nil},
 	{"no container has used a named volume yet, as after `run --no-deps`", "may already have created the empty volume", "creates the volume only when a container first uses it, on that container's node", severalNodes, createsVolumesLate},
-	{"a tag has moved, and there is no `pull_policy`", "keeps the local image", "asks the registry with each `up`, and gives all nodes that image", severalNodes, nil},
+	{"the tag of a service without data has moved, and there is no `pull_policy`", "keeps the local image", "asks the registry with each `up`, and gives all nodes that image", severalNodes, nil},
 }
 
 // newContainer covers the marks that Docker has from before satl's container started.
