@@ -109,6 +109,6 @@ func TestComposeCommands(t *testing.T) {
 	// Stack files, and projects of earlier releases, can have bridge networks.
 	write("old.yaml", bridgedStack)
 	manager.ExpectSatl(0, "", "stack deploy --detach=false --resolve-image never -c "+dir+"/old.yaml shop")
-	compose("down -v", "Removing network shop_old")
+	compose("down -v --remove-orphans", "Removing network shop_old")
 	expect("volumes after down", volumes(), "kept | kept")
 }

@@ -104,7 +104,7 @@ func TestSatlCompose(t *testing.T) {
 	// An earlier completion does not count for a changed service.
 	harness.WriteFile(t, env, "PW=secret\nCODE=4\n")
 	compose(1, "exit code 4", "up", "-d")
-	compose(0, "", "down")
+	compose(0, "", "--profile", "debug", "down")
 	if left := d.Docker("ps", "-q"); left != "" {
 		t.Errorf("containers still run after down: %s", left)
 	}

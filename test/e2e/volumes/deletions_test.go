@@ -59,10 +59,19 @@ services:
 	harness.WriteFile(t, dir+"/files/upload", "kept")
 	writeProject(t, dir, project)
 
-	d.ExpectSatl(0, "Keeping volume shop_dumps", compose+"down -v")
-	expectLeft(d, "service", "")
+	// Another file of the same project, which declares a volume of the first.
+	tools := "compose -f " + dir + "/tools.yaml "
+	harness.WriteFile(t, dir+"/tools.yaml", `{volumes: {data: }, services: {admin: {image: "app:1", stop_signal: KILL, volumes: ["data:/data:ro"]}}}`)
+	d.ExpectSatl(0, "", tools+"up -d")
+	d.ExpectSatl(0, "service shop_db is not removed, because it is not in the file", tools+"down -v")
+	expectLeft(d, "service", "shop_backup shop_db shop_old")
+	expectLeft(d, "volume", "lent shop_data shop_dumps shop_former")
+
+	d.ExpectSatl(0, "service shop_backup is not removed, because it is in no active profile", compose+"down -v")
+	expectLeft(d, "service", "shop_backup shop_old")
 	expectLeft(d, "volume", "lent shop_dumps shop_former")
-	d.ExpectSatl(0, "Keeping volume shop_dumps", compose+"down -v")
+	d.ExpectSatl(0, "Keeping volume shop_dumps", compose+"down -v --remove-orphans")
+	expectLeft(d, "service", "shop_backup")
 	d.ExpectSatl(0, "Removing volume shop_dumps", compose+"--profile * down -v")
 	expectLeft(d, "volume", "lent shop_former")
 	_, err := os.Stat(dir + "/files/upload")
@@ -128,7 +137,8 @@ func TestProjectChangesItsDirectory(t *testing.T) {
 	d.ExpectSatl(0, "", checkout("clone", "site", 1)+"up")
 	broken := writeProject(t, dir+"/clone/shop", "services: [")
 	d.ExpectSatl(1, "nothing was removed", broken+"down -v")
-	d.ExpectSatl(0, "Removing service shop_site", broken+"down")
+	d.ExpectSatl(1, "with --remove-orphans", broken+"down")
+	d.ExpectSatl(0, "Removing service shop_site", broken+"down --remove-orphans")
 }
 
 func TestPruneKeepsStoppedProject(t *testing.T) {

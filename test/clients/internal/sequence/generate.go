@@ -167,9 +167,8 @@ func (g *generator) stop() {
 }
 
 func (g *generator) down() {
-	// With these flags, Docker removes as much as satl. Only the last step of a sequence goes without them.
 	const all = "--profile=tools down --remove-orphans"
-	g.add(Compose, g.pick(all, all, all+" -v", "down "+g.server()))
+	g.add(Compose, g.pick("down", "down --remove-orphans", all, all+" -v", "down "+g.server()))
 	g.edit(30)
 	g.up("")
 }

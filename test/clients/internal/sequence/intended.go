@@ -35,7 +35,6 @@ var intended = []intention{
 	{"a service without data is updated", "stops the old container first", "usually starts the new one first, with the [preset](health/preset.md)", noLoss, nil},
 	{"`up` runs a migration, or replaces a dependency", "first stops the dependent services that have changed, or that have `restart: true` in `depends_on`. They stay down if the migration or the dependency fails", "keeps the old version of the dependent services serving, even after a failure. If the old version must not see the new schema, `stop` those services first", noLoss, survivesMigration},
 	{"`run` needs a running service that has changed in the file", "replaces it", "leaves it as it is, and warns", noLoss, nil},
-	{"`down` without names", "leaves orphans and the services of inactive profiles running", "removes them too, and keeps their named volumes", release, removesWholeStack},
 	{"`pull` with `pull_policy: missing`", "skips an image that it has, unless the tag is `latest`", "pulls it, for the next `up`", release, nil},
 	{"no container has used a named volume yet, as after `run --no-deps`", "may already have created the empty volume", "creates the volume only when a container first uses it, on that container's node", severalNodes, createsVolumesLate},
 	{"the tag of a service without data has moved, and there is no `pull_policy`", "keeps the local image", "asks the registry with each `up`, and gives all nodes that image", severalNodes, nil},
@@ -95,10 +94,6 @@ func createsVolumesLate(e evidence) bool {
 		}
 	}
 	return e.Satl == strings.Join(used, ", ")
-}
-
-func removesWholeStack(e evidence) bool {
-	return e.Aspect == Runs && e.Satl == "" && e.before.project.isWholeDown(e.step)
 }
 
 // isWholeDown reports whether a step is down without the name of a service.

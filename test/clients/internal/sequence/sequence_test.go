@@ -64,6 +64,7 @@ func TestJudge(t *testing.T) {
 	for _, c := range []struct{ name, steps, docker, satl, want string }{
 		{"exit status", up + "compose stop", "exit: 0", "exit: 1", "exit"},
 		{"lost files", up + "compose restart", "files a: ab", "files a: b", ""},
+		{"files of a stopped container", up + "compose stop; compose start", "files a: ab", "files a: b", "files a"},
 		{"lost data", up + "compose restart", "data a: named=ab", "data a: named=b", "data a"},
 		{"needless restart", up + "compose up", "", "started a: 1", "started a"},
 		{"old version", up + "compose up", "runs a: 2 | port a: 2", "runs a: 1 | port a: 1", "runs a"},
@@ -71,7 +72,7 @@ func TestJudge(t *testing.T) {
 		{"no order", up + "compose restart", "start-order a m: kept", "start-order a m: broken", "start-order a m"},
 		{"default policy", up + "crash a", "", "started a: 1 | runs a: 1", ""},
 		{"ignored policy", up + "compose up | runs b: 1; crash b", "", "runs b: 1", "runs b"},
-		{"whole stack", up + "compose down", "runs a: 1", "", ""},
+		{"orphan", up + "compose down", "runs a: 1", "", "runs a"},
 		{"more than was named", up + "compose down b", "runs a: 1", "", "runs a"},
 		{"unused volume", alone, "volumes: a, b", "volumes: b", ""},
 		{"used volume", alone, "volumes: a, b", "", "volumes"},

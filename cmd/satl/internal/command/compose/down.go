@@ -6,7 +6,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 
+	"github.com/compose-spec/compose-go/v2/consts"
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
@@ -16,6 +18,7 @@ import (
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/deployment"
 	"satld/cmd/satl/internal/lifecycle"
+	"satld/cmd/satl/internal/output"
 	"satld/cmd/satl/internal/projectimage"
 )
 
@@ -29,9 +32,9 @@ type composeDown struct {
 // newComposeDown returns `satl compose down`.
 func newComposeDown(docker command.Cli, project inProject) *cobra.Command {
 	d := &composeDown{docker: docker}
-	cmd := &cobra.Command{Use: "down [OPTIONS] [SERVICE...]", Short: "Remove the services and networks of the project", RunE: project(d.run)}
+	cmd := &cobra.Command{Use: "down [OPTIONS] [SERVICE...]", Short: "Remove the services of the file, and the project's networks with the last one", RunE: project(d.run)}
 	cmd.Flags().BoolVarP(&d.volumes, "volumes", "v", false, "Also delete the project's own volumes and their snapshots, on all nodes")
-	cmd.Flags().BoolVar(&d.orphans, "remove-orphans", false, "Remove the services that the file no longer has even with SERVICE, and with --volumes spare no volume for them")
+	cmd.Flags().BoolVar(&d.orphans, "remove-orphans", false, "Also remove the services that the file does not have")
 	d.timeout = addStopTimeout(cmd)
 	return cmd
 }
@@ -42,9 +45,12 @@ func (d *composeDown) run(cmd *cobra.Command, source *compose.Source, names []st
 	if loadErr != nil && d.volumes {
 		return fmt.Errorf("nothing was removed: --volumes needs the project's file: %w", loadErr)
 	}
-	addsOrphans := d.orphans && len(names) > 0
-	if loadErr != nil && addsOrphans {
+	if loadErr != nil && d.orphans && len(names) > 0 {
 		return fmt.Errorf("nothing was removed: --remove-orphans needs the project's file: %w", loadErr)
+	}
+	byFile := len(names) == 0 && !namesOnlyProject(cmd, source)
+	if loadErr != nil && byFile && !d.orphans {
+		return fmt.Errorf("nothing was removed: %w\nCorrect the file, or remove all services of project %s with --remove-orphans", loadErr, source.Name)
 	}
 	if err := checkSharedName(ctx, d.docker, source, p, d.volumes); err != nil {
 		return fmt.Errorf("nothing was removed: %w", err)
@@ -53,7 +59,10 @@ func (d *composeDown) run(cmd *cobra.Command, source *compose.Source, names []st
 	if err != nil {
 		return err
 	}
-	if named := selected.Has; addsOrphans {
+	if byFile && p != nil {
+		selected.Has = p.Selects
+	}
+	if named := selected.Has; named != nil && d.orphans {
 		selected.Has = func(key string) bool { return named(key) || !p.Defines(key) }
 	}
 	var removed []swarm.Service
@@ -64,11 +73,15 @@ func (d *composeDown) run(cmd *cobra.Command, source *compose.Source, names []st
 	if err == nil {
 		err = d.removeRest(cmd, source.Name, len(removed) > 0)
 	}
-	if err == nil && !d.volumes {
-		selected.Daemon.WarnOfLeftData(ctx, removed)
+	if err == nil && byFile && p != nil {
+		err = d.warnOfLeft(ctx, p)
 	}
-	if err != nil || !d.volumes {
+	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
+	}
+	if !d.volumes {
+		selected.Daemon.WarnOfLeftData(ctx, removed)
+		return nil
 	}
 	if len(names) > 0 { // the volumes of their dependencies stay
 		p = p.Only(selected.Has)
@@ -76,6 +89,26 @@ func (d *composeDown) run(cmd *cobra.Command, source *compose.Source, names []st
 	gone := d.sort(p, removed)
 	gone.Partial = len(names) > 0
 	return selected.Daemon.RemoveVolumes(ctx, p.Name, deploy.MountedVolumes(p.Name, p.Stack), gone)
+}
+
+// namesOnlyProject reports whether the command has no file, or has -p without -f. As in Docker Compose, it then means
+// the whole project, because a file in this directory may be that of another one.
+func namesOnlyProject(cmd *cobra.Command, source *compose.Source) bool {
+	choosesFile := cmd.Flag("file").Changed || os.Getenv(consts.ComposeFilePath) != ""
+	return !source.HasFile() || cmd.Flag("project-name").Changed && !choosesFile
+}
+
+// warnOfLeft names the services that stay, and how to remove them.
+func (d *composeDown) warnOfLeft(ctx context.Context, p *compose.Project) error {
+	left, err := deployment.StackServices(ctx, d.docker, p.Name)
+	for _, s := range left {
+		why := "it is not in the file: to remove it, use its own file or --remove-orphans"
+		if p.Defines(deploy.Key(s.Spec)) {
+			why = "it is in no active profile: to remove it, use --profile '*'"
+		}
+		output.PrintLine(d.docker.Err(), "WARNING: service %s is not removed, because %s", s.Spec.Name, why)
+	}
+	return err
 }
 
 // removeServices removes the selected services so that the next `up` finds their images. p is nil without a valid file.
@@ -108,12 +141,14 @@ func (d *composeDown) removeRest(cmd *cobra.Command, stack string, hadServices b
 	return cmdtree.RunOther(cmd, cmdtree.Find(cmd.Root(), "stack rm"), []string{stack}, "detach=false")
 }
 
-// sort returns the services that Docker Compose would remove too, and those that it would leave with their volumes.
+// sort returns the services whose volumes go with them, and those whose volumes stay. An orphan may be of another file, so it
+// keeps its unnamed volumes. With --remove-orphans it protects none of the volumes that this file declares.
 func (d *composeDown) sort(p *compose.Project, deployed []swarm.Service) (removed deploy.Removed) {
 	for _, s := range deployed {
-		if key := deploy.Key(s.Spec); p.Selects(key) || d.orphans && !p.Defines(key) {
+		switch key := deploy.Key(s.Spec); {
+		case p.Selects(key):
 			removed.WithVolumes = append(removed.WithVolumes, s)
-		} else {
+		case p.Defines(key), !d.orphans:
 			removed.Spared = append(removed.Spared, s)
 		}
 	}
