@@ -270,7 +270,7 @@ func movingTag(t *testing.T, broken *atomic.Bool) (tag string, push func(name st
 		store.ServeHTTP(w, r)
 	}))
 	t.Cleanup(server.Close)
-	tag = strings.TrimPrefix(server.URL, "http://") + "/db:latest"
+	tag = strings.TrimPrefix(server.URL, "http://") + "/db:15"
 	return tag, func(name string) {
 		archive, err := harness.AppImage()
 		if err != nil {
@@ -302,6 +302,7 @@ func TestComposeKeepsImagesAfterDown(t *testing.T) {
 	upGives("1", "")
 	push("app:2")
 	p.ExpectSatl(0, "", "stack rm --detach=false shop")
+	p.expect(0, "--policy always", "pull")
 	upGives("1", "")
 	upGives("2", "--pull always")
 

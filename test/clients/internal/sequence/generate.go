@@ -128,11 +128,7 @@ func (g *generator) edit(percent int) {
 func (g *generator) upgrade() {
 	g.edit(70)
 	if g.chance(20) {
-		command := g.pick("pull", "build")
-		if g.project.service("db").Pull == "missing" {
-			command = "build" // only satl would pull, and no later step would be comparable
-		}
-		g.add(Compose, command)
+		g.add(Compose, g.pick("pull", "build"))
 	}
 	g.up(g.pick("", "", "--build", "--build", g.server()))
 }

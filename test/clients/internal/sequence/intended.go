@@ -15,6 +15,8 @@ const (
 	severalNodes  reason = "several nodes"
 	release       reason = "earlier releases"
 	noLoss        reason = "no lost request or data"
+	exitStatus    reason = "an exit status that says whether the deploy works"
+	swarmTasks    reason = "a restart makes a new task, as in Swarm"
 )
 
 // intention is a row of docs/reference/compose-differences.md.
@@ -26,16 +28,15 @@ type intention struct {
 }
 
 var intended = []intention{
-	{"`up` without `-d`", "stays attached, and prints the logs", "waits until the services are healthy, and exits", release, nil},
+	{"`up` without `-d`", "stays attached, and prints the logs", "waits until the services are healthy, and exits", exitStatus, nil},
 	{"a container becomes unhealthy", "leaves it running", "takes it out of traffic, and replaces it", specification, nil},
 	{"a container starts again, after `restart` or a crash", "keeps its files", "creates a new one, so only volumes and bind mounts keep their files", specification, newContainer},
-	{"`ps` without options", "lists the running containers", "also lists earlier tasks, and in a pipe has the columns of `stack ps`", release, nil},
+	{"`ps` without options", "lists the running containers", "also lists earlier tasks, and in a pipe has the columns of `stack ps`", swarmTasks, nil},
 	{"a service without `restart` crashes, or a server without `restart` exits", "leaves it stopped", "restarts it, unless you write `restart: \"no\"`", release, restartsByDefault},
 	{"a service has completed, and is unchanged", "runs it again with each `up`, `start` or `restart`, and when you `run` a service that depends on it", "runs it again only if you ask for that, as with `restart SERVICE`. A migration also runs again when `up` creates a service that the migration depends on", release, completesOnce},
 	{"a service without data is updated", "stops the old container first", "usually starts the new one first, with the [preset](health/preset.md)", noLoss, nil},
 	{"`up` runs a migration, or replaces a dependency", "first stops the dependent services that have changed, or that have `restart: true` in `depends_on`. They stay down if the migration or the dependency fails", "keeps the old version of the dependent services serving, even after a failure. If the old version must not see the new schema, `stop` those services first", noLoss, survivesMigration},
 	{"`run` needs a running service that has changed in the file", "replaces it", "leaves it as it is, and warns", noLoss, nil},
-	{"`pull` with `pull_policy: missing`", "skips an image that it has, unless the tag is `latest`", "pulls it, for the next `up`", release, nil},
 	{"no container has used a named volume yet, as after `run --no-deps`", "may already have created the empty volume", "creates the volume only when a container first uses it, on that container's node", severalNodes, createsVolumesLate},
 	{"the tag of a service without data has moved, and there is no `pull_policy`", "keeps the local image", "asks the registry with each `up`, and gives all nodes that image", severalNodes, nil},
 }

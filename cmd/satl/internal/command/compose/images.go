@@ -7,13 +7,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/opts"
+	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
 
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/cmdtree"
+	"satld/cmd/satl/internal/deploy"
+	"satld/cmd/satl/internal/deployment"
 	"satld/cmd/satl/internal/exit"
 	"satld/cmd/satl/internal/imagebuild"
 	"satld/cmd/satl/internal/output"
@@ -29,7 +33,7 @@ func newComposeBuild(docker command.Cli, project inProject) *cobra.Command {
 	cmd.Flags().BoolVar(&b.Pull, "pull", false, "Look for newer base images")
 	cmd.Flags().BoolVarP(&b.Quiet, "quiet", "q", false, "Do not show the progress")
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
-		images, err := loadImages(cmd.Context(), source, args)
+		images, err := loadImages(cmd.Context(), source, args, projectimage.Options{})
 		if err != nil {
 			return err
 		}
@@ -46,12 +50,12 @@ func newComposeBuild(docker command.Cli, project inProject) *cobra.Command {
 	return cmd
 }
 
-func loadImages(ctx context.Context, source *compose.Source, services []string) ([]projectimage.Image, error) {
+func loadImages(ctx context.Context, source *compose.Source, services []string, o projectimage.Options) ([]projectimage.Image, error) {
 	p, err := source.Load(ctx, services)
 	if err != nil {
 		return nil, err
 	}
-	return projectimage.List(p, services, projectimage.Options{})
+	return projectimage.List(p, services, o)
 }
 
 // addPullFlags adds the flags about pulls that `up` and `run` share.
@@ -66,8 +70,10 @@ func newComposePull(docker command.Cli, project inProject) *cobra.Command {
 	quiet := cmd.Flags().BoolP("quiet", "q", false, "Do not show the progress")
 	skipBuildable := cmd.Flags().Bool("ignore-buildable", false, "Skip the images that the project can build")
 	lenient := cmd.Flags().Bool("ignore-pull-failures", false, "Only warn about images that cannot be pulled")
+	var o projectimage.Options
+	cmd.Flags().Func("policy", "The `policy` for all images, instead of pull_policy: always or missing", o.SetPull)
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
-		images, err := loadImages(cmd.Context(), source, args)
+		images, err := loadImages(cmd.Context(), source, args, o)
 		if err != nil {
 			return err
 		}
@@ -81,8 +87,16 @@ func newComposePull(docker command.Cli, project inProject) *cobra.Command {
 			if image.Pull.Never || onlyBuilt || tried[variant] {
 				continue
 			}
+			present, err := hasEnough(cmd.Context(), docker, source.Name, image)
+			if err != nil {
+				return err
+			}
+			if present {
+				output.PrintLine(docker.Err(), "Skipping image %s of service %s, which is not missing: to pull it anyway, use --policy always", image.Name, image.Service)
+				continue
+			}
 			tried[variant] = true
-			err := cmdtree.RunOther(cmd, cmdtree.Find(cmd.Root(), "pull"), []string{image.Name}, "platform="+image.Platform, fmt.Sprint("quiet=", *quiet))
+			err = cmdtree.RunOther(cmd, cmdtree.Find(cmd.Root(), "pull"), []string{image.Name}, "platform="+image.Platform, fmt.Sprint("quiet=", *quiet))
 			switch {
 			case cmd.Context().Err() != nil:
 				return context.Cause(cmd.Context())
@@ -95,4 +109,20 @@ func newComposePull(docker command.Cli, project inProject) *cobra.Command {
 		return errors.Join(failed...)
 	})
 	return cmd
+}
+
+// hasEnough reports whether the policy `missing` keeps `pull` from upgrading an image. As in Docker Compose, it does not for the tag latest.
+func hasEnough(ctx context.Context, docker command.Cli, project string, image projectimage.Image) (bool, error) {
+	if image.Pull != deploy.PullMissing || strings.HasSuffix(image.Name, ":latest") {
+		return false, nil
+	}
+	var deployed []swarm.Service
+	if s := docker.ServerInfo().SwarmStatus; s != nil && s.ControlAvailable {
+		var err error
+		if deployed, err = deployment.StackServices(ctx, docker, project); err != nil {
+			return false, err
+		}
+	}
+	has, err := deployment.NewDaemon(docker).FindImage(ctx, image.Name, deployed)
+	return has.OnNode || has.Deployed, err
 }
