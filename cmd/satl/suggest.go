@@ -61,7 +61,7 @@ func meantCommands(group *cobra.Command, typed string) (meant []string) {
 	}
 	for _, g := range groups {
 		path := join(g, typed)
-		if c := cmdtree.Find(root, path); c != nil && c.Name() == typed && !slices.Contains(meant, path) {
+		if c := cmdtree.Find(root, path); c != nil && c.Name() == typed && !isSubstitute(g, c) && !slices.Contains(meant, path) {
 			meant = append(meant, path)
 		}
 	}
@@ -87,6 +87,9 @@ func meantCommands(group *cobra.Command, typed string) (meant []string) {
 	}
 	return nil
 }
+
+// isSubstitute reports whether a command only names another one.
+func isSubstitute(group string, c *cobra.Command) bool { return group == "compose" && c.Hidden }
 
 // unknownFlag matches pflag's errors, of which docker keeps only the text.
 var unknownFlag = regexp.MustCompile(`^unknown (?:flag: --|shorthand flag: '(.)' in -)([^\s=]+)`)

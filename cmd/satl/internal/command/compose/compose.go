@@ -82,6 +82,7 @@ Every day:
 		newComposeConfig(docker, project), newComposeList(docker), newComposeVersion(docker, file, version),
 	)
 	completeFromProject(group, docker, &o)
+	addSubstitutes(group)
 	return group
 }
 
