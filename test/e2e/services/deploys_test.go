@@ -188,6 +188,8 @@ func TestStopEndsADeploy(t *testing.T) {
 		harness.Eventually(t, time.Minute, "satl prints "+text, func() bool { return strings.Contains(out.String(), text) })
 	}
 	await("waiting for shop_migrate")
+	p.ExpectSatl(1, "a running deploy is going to start service web", p.compose("stop web"))
+	p.ExpectSatl(1, "a running deploy is going to start service web", p.compose("down web"))
 	p.ExpectSatl(0, "", p.compose("stop -t 0"))
 	await("the deploy has failed: service shop_migrate was stopped")
 	p.ExpectSatl(2, "not found", "status shop_web")

@@ -7,11 +7,15 @@ package lifecycle
 
 import (
 	"context"
+	"net/http"
+	"net/url"
 	"slices"
 
+	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/api/types/swarm"
 
+	"satld/api/satl"
 	"satld/cmd/satl/internal/deploy"
 	"satld/internal/model/depends"
 )
@@ -41,6 +45,19 @@ func (p Project) allServices(ctx context.Context) ([]swarm.Service, error) {
 func (p Project) Services(ctx context.Context) ([]swarm.Service, error) {
 	all, err := p.allServices(ctx)
 	return slices.DeleteFunc(all, p.omits), err
+}
+
+// Awaited returns the full names of the stack's services that a running deploy has yet to write.
+func (p Project) Awaited(ctx context.Context) (names []string, _ error) {
+	var status satl.Status
+	err := p.Daemon.Call(ctx, http.MethodGet, "/status?service="+url.QueryEscape(p.Name), nil, &status)
+	if errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) { // the stack has no service, or the daemon is older
+		return nil, nil
+	}
+	for _, stack := range status.Stacks {
+		names = append(names, stack.Held...)
+	}
+	return names, err
 }
 
 func graphOf(stack string, services []swarm.Service) depends.Graph {

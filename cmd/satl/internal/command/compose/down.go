@@ -59,6 +59,9 @@ func (d *composeDown) run(cmd *cobra.Command, source *compose.Source, names []st
 	if err != nil {
 		return err
 	}
+	if err := checkNoDeployUndoes(ctx, selected, names, func(swarm.Service) bool { return true }); err != nil {
+		return fmt.Errorf("nothing was removed: %w", err)
+	}
 	if byFile && p != nil {
 		selected.Has = p.Selects
 	}

@@ -46,9 +46,37 @@ func newComposeStop(docker command.Cli, project inProject) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		stops := func(s swarm.Service) bool { return !isStopped(s.Spec) }
+		if err := checkNoDeployUndoes(ctx, selected, args, stops); err != nil {
+			return fmt.Errorf("nothing was stopped: %w", err)
+		}
 		return timeout.during(ctx, selected, func() error { return stopProject(ctx, docker, selected) })
 	})
 	return cmd
+}
+
+// checkNoDeployUndoes returns an error if a running deploy is going to start a named service after the command. A deploy ends
+// when one of its services is stopped or removed, but it cannot notice a command that changes nothing.
+func checkNoDeployUndoes(ctx context.Context, selected lifecycle.Project, names []string, changes func(swarm.Service) bool) error {
+	if len(names) == 0 {
+		return nil
+	}
+	services, err := selected.Services(ctx)
+	services = slices.DeleteFunc(services, func(s swarm.Service) bool { return !changes(s) })
+	if err != nil || len(services) >= len(names) {
+		return err
+	}
+	awaited, err := selected.Awaited(ctx)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		changed := slices.ContainsFunc(services, func(s swarm.Service) bool { return deploy.Key(s.Spec) == name })
+		if !changed && slices.Contains(awaited, selected.Name+"_"+name) {
+			return fmt.Errorf("a running deploy is going to start service %s: wait for that, or end the deploy with 'satl compose rollback', or with 'stop' for the whole project", name)
+		}
+	}
+	return nil
 }
 
 // withoutInactive leaves out orphans and inactive profiles, which `start` would not start again. A project
