@@ -103,7 +103,8 @@ func (p *process) checkBackups() {
 		if !sameSlot || o.backup == nil || !o.backup.copying {
 			continue
 		}
-		if o.taskID == p.taskID || !o.mayLoseSlot() {
+		resumes := p.service.suspension.begun.After(o.backup.begun) // the user has stopped and started its service
+		if o.taskID == p.taskID && !resumes || !o.mayLoseSlot() {
 			p.m.w.broken(sim.StaysStopped, "%v starts while %v is stopped for a backup", p, o)
 		}
 	}

@@ -35,7 +35,7 @@ func (s *service) readSuspension(stored *api.Service, next schedule.Service) {
 		stop.lasts = false
 		stop.kept = slices.DeleteFunc(stop.kept, func(p *process) bool { return p.running() || p.signalled.IsZero() })
 	default:
-		*stop = suspension{}
+		*stop = suspension{begun: stop.begun}
 	}
 }
 
