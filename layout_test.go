@@ -28,7 +28,7 @@ var layers = [][]string{
 	{"api"},
 	{
 		"api/internal/builds", "api/internal/containers", "api/internal/images", "api/internal/logs", "api/internal/networks", "api/internal/nodes", "api/internal/oneoffs", "api/internal/processes",
-		"api/internal/monitoring", "api/internal/notifications", "api/internal/secrets", "api/internal/services", "api/internal/swarm", "api/internal/system", "api/internal/trials", "api/internal/volumes",
+		"api/internal/monitoring", "api/internal/notifications", "api/internal/routing", "api/internal/secrets", "api/internal/services", "api/internal/swarm", "api/internal/system", "api/internal/trials", "api/internal/volumes",
 	},
 	{"api/internal/notify", "api/internal/deploywatch"},
 	{"api/history", "api/internal/admit", "api/internal/diagnosis", "api/internal/httpx", "api/internal/hostfacts", "api/internal/incident"},

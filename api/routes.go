@@ -22,6 +22,7 @@ import (
 	"satld/api/internal/notify"
 	"satld/api/internal/oneoffs"
 	"satld/api/internal/processes"
+	"satld/api/internal/routing"
 	"satld/api/internal/secrets"
 	"satld/api/internal/services"
 	"satld/api/internal/swarm"
@@ -65,10 +66,11 @@ func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher)
 	notifier.Status = examiner.Status
 	hooks := &notifications.Handler{Notifier: notifier}
 	lg := &logs.Handler{Cluster: c, Gate: gate, Containers: cfg.Containers, Events: events, Log: log}
+	filters := &routing.Handler{Cluster: c, Table: cfg.Routes, Ruleset: cfg.Ruleset, Log: log}
 	svc := &services.Handler{
 		Cluster: c, Writer: objects.ServiceWriter{Cluster: c, Pin: cfg.Images.Pin}, Networks: joiner.Catalog, Admit: checker,
 		Containers: cfg.Containers, Apps: cfg.Apps, AskPeer: cfg.PeerHealth, Observed: cfg.Observed, Choice: cfg.Choice, Examiner: examiner, Evidence: cfg.Evidence, Log: log,
-		DeletedTask: lg.Sources.Deleted, Annotate: notifier.Annotate,
+		DeletedTask: lg.Sources.Deleted, Annotate: notifier.Annotate, Obstacles: filters.Known,
 	}
 	watcher.Services, watcher.Status = svc, examiner.Status
 	mon := &monitoring.Handler{Cluster: c, Containers: cfg.Containers, Recorder: cfg.History, Deploys: cfg.Deploys, Examiner: examiner, Log: log}
@@ -90,7 +92,7 @@ func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher)
 	r := httpx.NewRouter(gate, cfg.Version, log)
 	for _, h := range []interface{ Routes(httpx.Router) }{
 		&system.Machine{Ports: cfg.Ports, Shutdown: cfg.Shutdown, Progress: cfg.ShutdownProgress, Reload: cfg.Reload},
-		svc, sys, ct, i, b, v, mon, lg, hooks, try, once, procs, // sys takes the OPTIONS requests of all later ones
+		svc, sys, ct, i, b, v, mon, lg, hooks, try, once, procs, filters, // sys takes the OPTIONS requests of all later ones
 		&networks.Handler{Networks: cfg.NetworkOps, Joiner: joiner, Containers: cfg.Containers, Users: networkUsers, Admit: checker, Log: log},
 		&nodes.Handler{Cluster: c, Volumes: cfg.VolumeCatalog},
 		&secrets.Handler{Cluster: c},
@@ -108,6 +110,7 @@ func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher)
 	try.NodeRoutes(node)
 	once.NodeRoutes(node)
 	procs.NodeRoutes(node)
+	filters.NodeRoutes(node)
 	networkUsers.NodeRoutes(node)
 	if cfg.Metrics == nil {
 		return r, node

@@ -25,6 +25,7 @@ import (
 	"satld/api/internal/admit"
 	"satld/api/internal/deploywatch"
 	"satld/api/internal/notify"
+	"satld/api/internal/routing"
 	"satld/api/internal/services"
 	"satld/api/satl"
 	"satld/cluster/networkops"
@@ -86,6 +87,10 @@ type Config struct {
 	Observed func(taskID string) peers.Verdict
 	// Choice is traffic.Table.Choice. It may be nil.
 	Choice func(containerID string) (c condition.Choice, known bool)
+
+	// Routes and Ruleset tell commands whether this node's packet filter holds their rules. Each may be nil.
+	Routes  routing.Table
+	Ruleset Ruleset
 
 	// Evidence returns what this node knows about why its tasks fail. If it is nil, diagnoses have only
 	// what the store knows.
@@ -210,3 +215,6 @@ func (s *Server) Notify(ctx context.Context) error {
 
 // Forwarded returns the handler for the requests of clients that managers forward to this node.
 func (s *Server) Forwarded() http.Handler { return s.forwarded }
+
+// Ruleset is the operator's part of the packet filter.
+type Ruleset = routing.Ruleset

@@ -238,8 +238,11 @@ func (b *backends) updateStanding(ctx context.Context, c *Container) {
 	}
 }
 
-// awaitConfirmed waits for the packet filter if the last update has given up on it: at most for
-// entryTimeout, and until the run is done. It returns an error only if ctx ends.
+// awaitConfirmed waits for the packet filter if the last update has given up on it, until the run is done. It returns an
+// error only if ctx ends.
+//
+// It goes on after entryTimeout only while another task of the service serves. The filter still leads to that one,
+// which a rollout would stop as soon as this task is reported as RUNNING.
 func (b *backends) awaitConfirmed(ctx context.Context, c *Container) error {
 	c.mu.Lock()
 	rec, done, unconfirmed := c.rec, c.done, c.unconfirmed
@@ -249,7 +252,12 @@ func (b *backends) awaitConfirmed(ctx context.Context, c *Container) error {
 	}
 	run, cancel := endsWith(ctx, done)
 	defer cancel()
-	if err := withTimeout(run, entryTimeout, b.table.Flush); err != nil && run.Err() == nil {
+	err := withTimeout(run, entryTimeout, b.table.Flush)
+	for errors.Is(err, context.DeadlineExceeded) && run.Err() == nil && b.othersServe(rec) {
+		b.log.with(rec).Error("traffic change still not confirmed; the task stays starting", "err", err)
+		err = withTimeout(run, entryTimeout, b.table.Flush)
+	}
+	if err != nil && run.Err() == nil {
 		b.log.with(rec).Error("traffic change still not confirmed; continuing", "err", err)
 	}
 	return ctx.Err()

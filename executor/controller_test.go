@@ -166,6 +166,23 @@ func TestStartWithSlowPacketFilter(t *testing.T) {
 	}
 }
 
+// A rollout would stop the task to which the packet filter still leads.
+func TestSuccessorWaitsForBrokenPacketFilter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		defer b.close()
+		startedTask(t, b, webTask(nil))
+		b.traffic.putStuck = true
+		b.traffic.stick(time.Hour)
+		begun, successor := time.Now(), webTask(nil)
+		successor.ID = "successor"
+		startedTask(t, b, successor)
+		if took := time.Since(begun); took != time.Hour {
+			t.Errorf("RUNNING after %v, want it only after the repair", took)
+		}
+	})
+}
+
 // A kill ends the wait of an earlier stop for the packet filter.
 func TestKillWhileStopWaitsForPacketFilter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

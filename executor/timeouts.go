@@ -12,7 +12,7 @@ const (
 	// withdrawTimeout is how long a change of traffic waits for the packet filter to confirm it.
 	// It covers a failed update and its retries.
 	withdrawTimeout = 5 * time.Second
-	// entryTimeout is how much longer a task is not reported as RUNNING, until it is in the pools.
+	// entryTimeout is how much longer a task is not reported as RUNNING, until it is in the pools, if no other one serves.
 	// It fits into the time that a rollout allows for a start.
 	entryTimeout = 30 * time.Second
 	// probeStopTimeout is how long a stop waits for a running probe to end.

@@ -56,15 +56,32 @@ func (r *Redirector) Audit(ctx context.Context) (same bool, err error) {
 	return true, nil
 }
 
+// Review renews Problem and Blocked without waiting for the next audit.
+func (r *Redirector) Review(ctx context.Context) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.cfg.CheckOnly || r.written == nil {
+		return nil
+	}
+	if err := r.readMain(ctx); err != nil {
+		return err
+	}
+	return r.renewReport(ctx)
+}
+
 // report is what the last audit found.
 type report struct {
 	problem string
+	blocked []redirect.Key
 	labels  map[string]string
 	ports   portclaims.Report
 }
 
 // Problem returns why pf ignored the anchors or blocked published ports at the last audit, with the remedy, or "". It never waits.
 func (r *Redirector) Problem() string { return r.reported.Load().problem }
+
+// Blocked returns the published ports that pf.conf blocked at the last audit. It never waits.
+func (r *Redirector) Blocked() []redirect.Key { return r.reported.Load().blocked }
 
 // AddLabels adds the engine labels about conflicts with pf.conf, and about the ports of other jails and redirects. It never waits.
 func (r *Redirector) AddLabels(labels map[string]string) { maps.Copy(labels, r.reported.Load().labels) }
@@ -107,7 +124,7 @@ func (r *Redirector) readMain(ctx context.Context) error {
 func (r *Redirector) renewReport(ctx context.Context) (err error) {
 	now := report{problem: r.main.problem, ports: r.host.ports}
 	if now.problem == "" {
-		if now.problem, err = r.blockedPorts(ctx); err != nil { // the pools change while the ruleset stays
+		if now.blocked, now.problem, err = r.blockedPorts(ctx); err != nil { // the pools change while the ruleset stays
 			return err
 		}
 	}

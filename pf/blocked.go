@@ -12,6 +12,7 @@ import (
 	"satld/internal/host/firewall"
 	"satld/internal/model/reason"
 	"satld/network"
+	"satld/traffic/redirect"
 )
 
 // namedPorts is how many blocked ports a problem names.
@@ -20,16 +21,15 @@ const namedPorts = 5
 // usualRanges are those that the pf.conf of docs/reference/freebsd.md has for tasks.
 var usualRanges = []netip.Prefix{netip.MustParsePrefix("10.88.0.0/16"), network.FirstOverlays}
 
-// blockedPorts returns which published ports the main ruleset blocks, with the remedy, or "". Probes do not notice
+// blockedPorts returns the published ports that the main ruleset blocks, and the problem with its remedy. Probes do not notice
 // that, because our anchor passes them. It reads the rules: a trial packet could not tell a closed port
 // from one that is open to some hosts.
-func (r *Redirector) blockedPorts(ctx context.Context) (string, error) {
+func (r *Redirector) blockedPorts(ctx context.Context) (ports []redirect.Key, problem string, _ error) {
 	paths := newClientPaths(contents{r.written.rules, r.host})
-	var ports []string
 	var first firewall.PFBlock
 	for i := range r.written.rules.Pools {
 		if ctx.Err() != nil { // a change waits for the audit
-			return "", ctx.Err()
+			return nil, "", ctx.Err()
 		}
 		p := newPool(r.written.rules.Pools[i : i+1])
 		if p.HostIP.IsLoopback() {
@@ -43,7 +43,7 @@ func (r *Redirector) blockedPorts(ctx context.Context) (string, error) {
 			block, found, err = r.blockerOfAll(ctx, paths.redirected(p))
 		}
 		if err != nil {
-			return "", err
+			return nil, "", err
 		}
 		if !found {
 			continue
@@ -51,12 +51,12 @@ func (r *Redirector) blockedPorts(ctx context.Context) (string, error) {
 		if ports == nil {
 			first = block
 		}
-		ports = append(ports, p.Key().String())
+		ports = append(ports, p.Key())
 	}
 	if ports == nil {
-		return "", nil
+		return nil, "", nil
 	}
-	return describeBlock(ports, first), nil
+	return ports, describeBlock(ports, first), nil
 }
 
 // blocker returns a rule that drops one of the packets.
@@ -87,8 +87,12 @@ func (r *Redirector) blockerOfAll(ctx context.Context, packets []firewall.PFPack
 	return block, found, err
 }
 
-func describeBlock(ports []string, block firewall.PFBlock) string {
-	names := strings.Join(ports[:min(len(ports), namedPorts)], ", ")
+func describeBlock(ports []redirect.Key, block firewall.PFBlock) string {
+	var first []string
+	for _, k := range ports[:min(len(ports), namedPorts)] {
+		first = append(first, k.String())
+	}
+	names := strings.Join(first, ", ")
 	if len(ports) > namedPorts {
 		names += fmt.Sprintf(" and %d more", len(ports)-namedPorts)
 	}

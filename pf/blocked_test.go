@@ -102,3 +102,19 @@ func TestBlockedPortFollowsChanges(t *testing.T) {
 	m.rules = "block drop in quick on vtnet0 all\n" + ourAnchor
 	expect("blocked before the anchor", proxied, "move the line")
 }
+
+func TestReviewFindsBlockedPortOfRange(t *testing.T) {
+	m := newMemory()
+	r := open(t, m)
+	must(t, r.Apply(t.Context(), rulesOf(udpRange(1000, 100, 5000, 1, "10.88.0.2")...)))
+	m.rules = ourAnchor + "block drop out proto udp from any to any port = 5050"
+	must(t, r.Review(t.Context()))
+	if blocked := r.Blocked(); len(blocked) != 1 || blocked[0].String() != "1050/udp" {
+		t.Errorf("blocked: %v", blocked)
+	}
+	m.rules = ourAnchor
+	must(t, r.Review(t.Context()))
+	if r.Blocked() != nil || r.Problem() != "" {
+		t.Errorf("after the repair: %v, %q", r.Blocked(), r.Problem())
+	}
+}

@@ -5,14 +5,10 @@ package traffic
 import (
 	"net/netip"
 	"strings"
-	"time"
 
 	"satld/internal/host/platform"
 	"satld/internal/model/hostdrops"
 )
-
-// lastingOutage is how long writes to the packet filter must fail before the cluster is told.
-const lastingOutage = 30 * time.Second
 
 // EngineLabels returns what the cluster should know about the published ports of this node.
 func (t *Table) EngineLabels() map[string]string {
@@ -27,9 +23,7 @@ func (t *Table) EngineLabels() map[string]string {
 			labels[hostdrops.Label] = drops
 		}
 	}
-	t.progress.mu.Lock()
-	defer t.progress.mu.Unlock()
-	if o := t.progress.outages[writing]; o.err != nil && time.Since(o.since) >= lastingOutage {
+	if lasting, err := t.WriteFailure(); err != nil && lasting { // each new text of the error would be a write to the store
 		labels[platform.FilterLabel] = "its packet filter cannot be written; `satl info` there has the error"
 	}
 	return labels

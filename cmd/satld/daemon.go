@@ -344,6 +344,7 @@ func (d *daemon) openAPI() {
 	}
 	volumes := &volumeops.Catalog{Cluster: c, Volumes: d.volumes, Containers: d.exec, NodeName: d.hostname, Log: d.log}
 	s.Server = api.New(api.Config{
+		Routes: d.traffic, Ruleset: d.host.ruleset(),
 		NetworkOps: s.networks, VolumeOps: &volumeops.Operator{Cluster: c, CopyImage: s.copier.Copy}, VolumeCatalog: volumes,
 		Apps: d.apps, Cluster: c, Containers: d.exec, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Events: d.events,
 		Builder: d.builder, ImageUse: d.imageUse, Registries: d.host.registries, Ports: d.ports, Shutdown: d.shutDown, ShutdownProgress: d.shutdownProgress, Reload: d.reloader.request,

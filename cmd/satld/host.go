@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 
+	"satld/api"
 	"satld/image"
 	"satld/internal/host/dnssockets"
 	"satld/internal/host/registries"
@@ -129,6 +130,14 @@ func (h *host) filterProblemChanged() <-chan struct{} {
 	}
 	if r, ok := h.redirect.(*withForwarder); ok && r.others != nil {
 		return r.others.Changed()
+	}
+	return nil
+}
+
+// ruleset returns nil unless pf.conf has a say in the published ports.
+func (h *host) ruleset() api.Ruleset {
+	if filter := h.pf(); filter != nil {
+		return filter
 	}
 	return nil
 }

@@ -528,6 +528,25 @@ paths:
           description: No Content
         default:
           $ref: '#/components/responses/Error'
+  /routing:
+    get:
+      operationId: routing
+      tags: [routing]
+      summary: Show whether the packet filters hold the rules of services
+      parameters:
+        - name: service
+          in: query
+          description: Selects a service. One that does not exist has no obstacles.
+          schema: {type: array, items: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Routing'
+        default:
+          $ref: '#/components/responses/Error'
   /secrets/find:
     post:
       operationId: findSecrets
@@ -2613,6 +2632,32 @@ components:
           description: as in Status
         Webhook:
           $ref: '#/components/schemas/Webhook'
+    Obstacle:
+      type: object
+      description: Obstacle is why a node does not route the traffic of some services as it should.
+      required: [Kind, Node, Services, Cause]
+      properties:
+        Cause:
+          type: string
+          description: one line, which names the node and any remedy
+        Kind:
+          $ref: '#/components/schemas/ObstacleKind'
+        Node:
+          type: string
+          description: hostname
+        Services:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+          description: the names of those that it concerns
+    ObstacleKind:
+      type: string
+      description: |-
+        ObstacleKind classifies an Obstacle.
+
+        - `old-task`: a task that was told to stop still gets new connections
+        - `behind`: the node is writing its packet filter, or retries
+        - `fails`: its packet filter cannot be written, ignores the rules, or blocks a published port
+        - `unknown`: the node has not answered
+      enum: [old-task, behind, fails, unknown]
     Outcome:
       type: string
       description: |-
@@ -3092,6 +3137,14 @@ components:
           type: integer
           format: int64
           description: tasks of the current spec that serve
+    Routing:
+      type: object
+      description: Routing is the response of GET /satl/v1/routing. It says whether the packet filters of the nodes hold the present rules of some services.
+      required: [Obstacles]
+      properties:
+        Obstacles:
+          anyOf: [{type: array, items: {$ref: '#/components/schemas/Obstacle'}}, {type: "null"}]
+          description: empty if they do
     Row:
       type: object
       description: Row compares a probe's settings with alternatives.

@@ -76,6 +76,11 @@ var routes = []route{
 		status: 200, out: jsonOf[satl.Status](),
 	},
 	{
+		request: "GET /routing", id: "routing", summary: "Show whether the packet filters hold the rules of services",
+		params: []parameter{repeated("service", "Selects a service. One that does not exist has no obstacles.")},
+		status: 200, out: jsonOf[satl.Routing](),
+	},
+	{
 		request: "GET /incidents", id: "listIncidents", summary: "List the incidents",
 		params: []parameter{
 			query("since", "A duration, or a time in RFC 3339. The default is 24h."),

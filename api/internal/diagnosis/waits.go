@@ -14,9 +14,11 @@ import (
 	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/healthcheck"
+	"satld/internal/host/platform"
 	"satld/internal/model/condition"
 	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
+	"satld/internal/model/reason"
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
@@ -102,6 +104,12 @@ func (in Input) preparing(t *api.Task) trouble {
 func (in Input) starting(t *api.Task) trouble {
 	waited, failing := in.Now.Sub(entered(t)), in.Evidence[t.ID].Failing()
 	late := waited >= orchestrator.StartLimit && waited >= orchestrator.StartWait(t)
+	if filter := swarmspec.EngineLabel(in.Nodes[t.NodeID], platform.FilterLabel); late && !failing && !reason.FilterWorks(filter) {
+		return trouble{since: created(t), explain: func() *satl.Problem {
+			cause := fault.Line(fmt.Sprintf("it gets no traffic on node %s: %s", in.Host(t.NodeID), filter))
+			return in.about(t, &satl.Problem{Kind: satl.Overdue, Cause: cause, Advice: "Repair the packet filter of that node."})
+		}}
+	}
 	if !failing && !late {
 		return trouble{}
 	}

@@ -57,6 +57,8 @@ type Handler struct {
 	Evidence   func(ctx context.Context, taskIDs []string) map[string]healthcheck.Evidence // of this node's tasks; may be nil
 	Log        *slog.Logger
 
+	// Obstacles is routing.Handler.Known.
+	Obstacles func(ctx context.Context, serviceID string) ([]satl.Obstacle, error)
 	// DeletedTask returns a deleted task that clients may still ask for, see logs.Sources.
 	DeletedTask func(id string) (swarm.Task, bool)
 	// Annotate adds what incidents and notifications say to a status. whole says that it has all services.

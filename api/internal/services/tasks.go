@@ -18,6 +18,7 @@ import (
 
 	"satld/api/internal/diagnosis"
 	"satld/api/internal/httpx"
+	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/internal/model/condition"
 	"satld/internal/model/progress"
@@ -44,7 +45,30 @@ func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
+	if readerOf(args) == progressBar && len(f.ServiceIDs) == 1 {
+		if err := h.holdBack(r.Context(), f.ServiceIDs[0], tasks); err != nil {
+			return err
+		}
+	}
 	return httpx.WriteList(w, tasks)
+}
+
+// holdBack keeps the docker CLI from reporting success while a packet filter lacks the rules of a service. That client
+// looks only at the tasks, so they do not run yet for it. An obstacle that stays ends its wait with an error.
+func (h *Handler) holdBack(ctx context.Context, serviceID string, tasks []swarm.Task) error {
+	obstacles, err := h.Obstacles(ctx, serviceID)
+	if err != nil || len(obstacles) == 0 {
+		return err
+	}
+	if i := slices.IndexFunc(obstacles, func(o satl.Obstacle) bool { return o.Kind == satl.FilterFails }); i >= 0 {
+		return fault.Conflict("the change is deployed, but its traffic is not routed: %s", obstacles[i].Cause)
+	}
+	for i, t := range tasks {
+		if t.Status.State == swarm.TaskStateRunning {
+			tasks[i].Status.State, tasks[i].Status.Message = swarm.TaskStateStarting, obstacles[0].Cause
+		}
+	}
+	return nil
 }
 
 func (h *Handler) renderTasks(ctx context.Context, f *api.ListTasksRequest_Filters, r reader) ([]swarm.Task, error) {

@@ -220,6 +220,7 @@ func (a checkedAPI) callStacks() {
 	a.call(200, "POST /stacks/shop/rollback", `{"Release": 1}`)
 	a.call(200, "GET /stacks/shop/releases", "")
 	a.call(200, "GET /status?service=shop", "")
+	a.call(200, "GET /routing?service=shop_app", "")
 	a.call(200, "POST /stacks/shop/deploys", `{"Services": [{"Spec": `+spec("app:2")+`}]}`)
 	a.call(400, "POST /stacks/shop/deploys", `{"Timeout": 1}`)
 	var begun struct{ ID string }

@@ -41,6 +41,7 @@ func init() {
 		{"cpuset -l CPUS -j JID", cpuset},
 		{"netstat -j NAME -ibn --libxo json", netstatJail},
 		{"netstat -j NAME -anxW --libxo json", netstatSockets},
+		{"netstat -j NAME -s -f inet --libxo json", netstatCounters},
 		{"sysctl -n OID", sysctl},
 		{"sysctl -nx OID", sysctl},
 		{"kldstat -q -m linux64elf", kldstat},

@@ -199,12 +199,27 @@ func netstatJail(c *call) error {
 	return nil
 }
 
-// netstatSockets lists no sockets: the fake jails have no network stack of their own.
+// netstatSockets lists only the sockets of Knobs.Listens: the fake jails have no network stack of their own.
 func netstatSockets(c *call) error {
 	if _, err := c.liveJail(c.arg["NAME"]); err != nil {
 		return err
 	}
-	c.printf(`{"statistics": {"socket": []}}`)
+	var sockets []string
+	for _, port := range c.w.Knobs.Listens {
+		for _, proto := range []string{"tcp4", "udp4"} {
+			sockets = append(sockets, fmt.Sprintf(`{"protocol":%q,"local":{"address":"*","port":"%d"},"remote":{"address":"*","port":"*"}}`, proto, port))
+		}
+	}
+	c.printf(`{"statistics": {"socket": [%s]}}`, strings.Join(sockets, ","))
+	return nil
+}
+
+// netstatCounters prints the counters of a jail that has had no client.
+func netstatCounters(c *call) error {
+	if _, err := c.liveJail(c.arg["NAME"]); err != nil {
+		return err
+	}
+	c.printf(`{"statistics": {"tcp": {"connections-accepts":0,"connection-requests":0}, "udp": {"delivered-packets":0}}}`)
 	return nil
 }
 

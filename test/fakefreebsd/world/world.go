@@ -59,6 +59,8 @@ type Knobs struct {
 	// 1. A packet redirected to an empty table reaches the host on 14 and is
 	// dropped on 15.
 	Release int
+	// Listens has the ports on which netstat says that each jail listens, over TCP and UDP.
+	Listens []uint16
 }
 
 // PoolSpace is the size of a ZFS pool. The files of datasets do not count toward it.

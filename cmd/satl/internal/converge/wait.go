@@ -56,7 +56,7 @@ func wait(cmd *cobra.Command, args []string, docker *command.DockerCli, timeout 
 		return err
 	}
 	w := waiter{
-		docker: docker, failures: NewFailures(docker), timeout: timeout, quiet: cmdtree.IsSet(cmd, "quiet"),
+		docker: docker, failures: NewFailures(docker), routing: NewRouting(docker), timeout: timeout, quiet: cmdtree.IsSet(cmd, "quiet"),
 		restores: cmd.Name() == "rollback" || cmdtree.IsSet(cmd, "rollback"),
 	}
 	refused := inner(cmd, args) // scale may have changed other services all the same
@@ -71,5 +71,6 @@ func wait(cmd *cobra.Command, args []string, docker *command.DockerCli, timeout 
 	case lost != nil:
 		return errors.Join(refused, lost)
 	}
-	return errors.Join(refused, w.conclude())
+	deadline, _ := ctx.Deadline()
+	return errors.Join(refused, w.conclude(parent, deadline))
 }

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -25,6 +24,7 @@ type waiter struct {
 	docker   command.Cli
 	services []*changed
 	failures *Failures
+	routing  *Routing
 	timeout  time.Duration // 0 without a limit
 	quiet    bool
 	restores bool // the command is a rollback
@@ -47,14 +47,26 @@ func (w waiter) await(ctx context.Context) error {
 		}
 		board.Report(news)
 		board.Warn(polls.Note(err))
-		if !slices.ContainsFunc(w.services, (*changed).Pending) {
+		pending := w.ids((*changed).Pending)
+		if len(pending) == 0 {
 			return nil
 		}
+		w.routing.Explain(ctx, board, pending)
 		if polls.Lost() {
 			return fmt.Errorf("the outcome is unknown: %w", err)
 		}
 		polls.Pause(ctx)
 	}
+}
+
+// ids returns those of the services that match.
+func (w waiter) ids(match func(*changed) bool) (ids []string) {
+	for _, s := range w.services {
+		if match(s) {
+			ids = append(ids, s.id)
+		}
+	}
+	return ids
 }
 
 // poll renews the outcomes of the pending services. It returns the causes of failures that are new.
@@ -111,9 +123,17 @@ func startsRun(before *swarm.Service, now swarm.Service) bool {
 }
 
 // conclude prints the results of the services that have succeeded, and returns an error with those of the others.
-func (w waiter) conclude() error {
-	var errs []error
+// It first waits for the packet filters, until the deadline if that is not zero.
+func (w waiter) conclude(ctx context.Context, deadline time.Time) error {
+	obstacles, err := w.routing.Await(ctx, w.ids(func(s *changed) bool { return s.Result.Succeeded() }), deadline)
+	if err != nil {
+		return err
+	}
+	errs := []error{Unrouted(obstacles)}
 	for _, s := range w.services {
+		if Concerning(obstacles, s.Seen.Service.Spec.Name) != nil {
+			continue
+		}
 		if s.Result.Succeeded() {
 			w.announce(s)
 			continue

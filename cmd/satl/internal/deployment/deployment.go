@@ -19,6 +19,7 @@ import (
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/cmdtree"
+	"satld/cmd/satl/internal/converge"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/labelflag"
 	"satld/cmd/satl/internal/output"
@@ -143,7 +144,7 @@ func (d Deployment) Run(ctx context.Context) error {
 	}
 	err = w.carryOut(limited, plan, plan.RemoveUnused)
 	unknown := limited.Err() != nil || w.outage != nil
-	if err == nil || unknown || errors.Is(err, errFirewall) {
+	if err == nil || unknown || errors.Is(err, errFirewall) || errors.Is(err, converge.ErrUnrouted) {
 		return err
 	}
 	err = w.fail(ctx, err) // a rollback has a time limit of its own

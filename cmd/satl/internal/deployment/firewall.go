@@ -22,14 +22,17 @@ import (
 // errFirewall ends a deploy that has succeeded, but whose clients cannot reach it. Nothing is rolled back.
 var errFirewall = errors.New("the services are deployed, but a firewall drops their traffic")
 
+// unrouted waits until the packet filters hold the rules of the services that have succeeded, and returns why they do not.
+func (w *deployWatch) unrouted(ctx context.Context) ([]satl.Obstacle, error) {
+	if w.outage != nil {
+		return nil, nil
+	}
+	return w.routing.Await(ctx, w.ids(func(s *watched) bool { return s.Result.Succeeded() }), w.deadline)
+}
+
 // firewalled returns the problems of the serving services that a firewall cuts off, by their names.
 func (w *deployWatch) firewalled(ctx context.Context) map[string]*satl.Problem {
-	var ids []string
-	for _, s := range w.services {
-		if s.Result == satl.ResultServing {
-			ids = append(ids, s.planned.ID)
-		}
-	}
+	ids := w.ids(func(s *watched) bool { return s.Result == satl.ResultServing })
 	if len(ids) == 0 || w.outage != nil {
 		return nil
 	}

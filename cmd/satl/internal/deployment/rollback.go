@@ -3,6 +3,7 @@
 package deployment
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,7 +77,12 @@ func (b StackRollback) watch(ctx context.Context, id string) error {
 
 // finish waits until the stack is back.
 func (b StackRollback) finish(ctx context.Context, begun satl.StackRolledBack) error {
-	err := b.await(ctx, begun)
+	var deadline time.Time
+	if b.Timeout > 0 {
+		deadline = time.Now().Add(time.Duration(b.Timeout))
+	}
+	routing := converge.NewRouting(b.Docker)
+	err := b.await(ctx, begun, routing)
 	if begun.Finishes && ctx.Err() != nil {
 		output.PrintLine(b.Docker.Err(), "The rollback continues in the background. See: satl status %s", b.Stack)
 	}
@@ -92,6 +98,10 @@ func (b StackRollback) finish(ctx context.Context, begun satl.StackRolledBack) e
 		if _, err := b.send(ctx, satl.RollbackStack{Release: begun.Returns, After: begun.Deploy}); err != nil {
 			return err
 		}
+	}
+	obstacles, err := routing.Await(ctx, begun.Restored, deadline)
+	if err := cmp.Or(err, converge.Unrouted(obstacles)); err != nil {
+		return err
 	}
 	if begun.Returns == 0 {
 		output.PrintLine(b.Docker.Out(), "The services of this deploy are back at their earlier revisions")
@@ -125,7 +135,7 @@ func (b StackRollback) announce(removed, restored []string) {
 }
 
 // await waits until the release of a rollback has completed, and meanwhile prints how far its services are, and why tasks fail.
-func (b StackRollback) await(ctx context.Context, begun satl.StackRolledBack) error {
+func (b StackRollback) await(ctx context.Context, begun satl.StackRolledBack, routing *converge.Routing) error {
 	var restored []string
 	for _, name := range begun.Restored {
 		if id := begun.IDs[name]; id != "" { // else it is created later
@@ -143,6 +153,7 @@ func (b StackRollback) await(ctx context.Context, begun satl.StackRolledBack) er
 		}
 		if len(restored) > 0 {
 			b.show(ctx, board, causes, restored)
+			routing.Explain(ctx, board, restored)
 		}
 		switch {
 		case errdefs.IsNotFound(err):

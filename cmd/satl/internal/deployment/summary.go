@@ -5,6 +5,7 @@ package deployment
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,9 +29,15 @@ func (w *deployWatch) summarize(ctx context.Context) error {
 	add := func(name, result string, tone display.Tone, text string) {
 		summary.Add(fmt.Sprintf("%-*s  %s%*s  ", width, name, display.Of(w.Docker.Out()).Paint(tone, result), max(resultWidth-len(result), 0), ""), text)
 	}
+	obstacles, err := w.unrouted(ctx)
+	w.outage = cmp.Or(w.outage, err)
 	var bad []string
 	late, firewalled := false, w.firewalled(ctx)
 	for _, s := range w.services {
+		if o := converge.Concerning(obstacles, s.Name); o != nil {
+			add(s.Name, "blocked", display.Bad, o.Cause)
+			continue
+		}
 		if p := firewalled[s.Name]; p != nil {
 			add(s.Name, "blocked", display.Bad, p.Cause)
 			continue
@@ -74,7 +81,7 @@ func (w *deployWatch) summarize(ctx context.Context) error {
 	case len(bad) > 0, w.status.State == satl.DeployFailed:
 		return fmt.Errorf("the deploy has failed, see: satl status %s", cmp.Or(names, w.Stack.Name))
 	}
-	return firewallError(firewalled)
+	return errors.Join(converge.Unrouted(obstacles), firewallError(firewalled))
 }
 
 // details returns the rest of a service's line in the summary.

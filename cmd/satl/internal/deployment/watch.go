@@ -42,13 +42,14 @@ type deployWatch struct {
 	failures  *converge.Failures
 	deadline  time.Time // zero without a limit
 	outage    error     // why the daemon's answers are missing
+	routing   *converge.Routing
 	status    satl.DeployStatus
 	asked     time.Time // when the request for status was sent
 	abandoned bool      // the client has stopped waiting for a dependency that may still recover
 }
 
 func newDeployWatch(d Deployment) *deployWatch {
-	w := &deployWatch{Deployment: d, daemon: NewDaemon(d.Docker)}
+	w := &deployWatch{Deployment: d, daemon: NewDaemon(d.Docker), routing: converge.NewRouting(d.Docker)}
 	if d.Flags.timeout > 0 {
 		w.deadline = time.Now().Add(time.Duration(d.Flags.timeout))
 	}
@@ -74,6 +75,16 @@ func (w *deployWatch) watch(plan *deploy.Plan) {
 // named returns a service of the plan.
 func (w *deployWatch) named(name string) *watched {
 	return w.services[slices.IndexFunc(w.services, func(s *watched) bool { return s.Name == name })]
+}
+
+// ids returns those of the written services that match.
+func (w *deployWatch) ids(match func(*watched) bool) (ids []string) {
+	for _, s := range w.services {
+		if s.planned.ID != "" && match(s) {
+			ids = append(ids, s.planned.ID)
+		}
+	}
+	return ids
 }
 
 // await polls until no service is awaited any more, the deploy has ended, or the time is up.
@@ -102,6 +113,7 @@ func (w *deployWatch) await(ctx context.Context, awaited func(*watched) bool) {
 		}
 		board.Report(news)
 		board.Warn(polls.Note(err))
+		w.routing.Explain(ctx, board, w.ids((*watched).Pending))
 		open := slices.ContainsFunc(w.services, func(s *watched) bool { return !s.concluded && awaited(s) })
 		over := w.lost() || w.abandoned || w.status.State == satl.DeploySuperseded
 		waiting := w.undecided() || open && !over

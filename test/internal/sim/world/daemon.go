@@ -100,7 +100,7 @@ func (d *daemon) open(ctx context.Context) (err error) {
 	}
 	d.api = api.New(api.Config{
 		Cluster: d.node, Containers: d.exec, Images: apiImages{own: fakeImages{d: d}}, Networks: networks, Volumes: measuredVolumes{d.volumes, d.m}, Events: events,
-		Observed: d.node.Verdict, Choice: d.table.Choice, Evidence: d.exec.Evidence, TryProbes: d.exec.TryProbes, Root: dir, NodeName: name, Metrics: d.metrics, Logger: log,
+		Observed: d.node.Verdict, Choice: d.table.Choice, Routes: d.table, Evidence: d.exec.Evidence, TryProbes: d.exec.TryProbes, Root: dir, NodeName: name, Metrics: d.metrics, Logger: log,
 		PortBusy: func(string, uint32) bool { return false }, Webhooks: webhook{d},
 		CreateOneOff: d.exec.CreateOneOff, GrantAddress: d.node.GrantAddress,
 		PeerHealth: func(ctx context.Context, nodeID, serviceID string) (health []satl.TaskHealth, err error) {

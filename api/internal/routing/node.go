@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package routing
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"satld/api/internal/httpx"
+	"satld/internal/model/condition"
+	"satld/swarmspec"
+	"satld/traffic/redirect"
+)
+
+// nodePath is where a node answers a question with its report.
+const nodePath = "/satl/v1/routing/node"
+
+// flushWait is how long a node waits for a write of its packet filter before it reports that it is behind.
+const flushWait = time.Second
+
+// maxFailure bounds the text of an error: pfctl can print a line for each rule.
+const maxFailure = 300
+
+// Table has the routes of this node. *traffic.Table implements it.
+type Table interface {
+	Choice(containerID string) (c condition.Choice, known bool)
+	Flush(ctx context.Context) error
+	WriteFailure() (lasting bool, err error)
+}
+
+// Ruleset is the operator's part of the packet filter. *pf.Redirector implements it.
+type Ruleset interface {
+	// Review renews what the other methods return.
+	Review(ctx context.Context) error
+	// Problem returns why the ruleset ignores satld's rules or blocks published ports, or "".
+	Problem() string
+	// Blocked returns those ports.
+	Blocked() []redirect.Key
+}
+
+// question is what a manager asks a node.
+type question struct {
+	Stopping []string // the IDs of tasks that should get no traffic
+	Review   bool     // the last audit of the ruleset may be too old
+}
+
+// report is the answer of a node.
+type report struct {
+	Serving []string       // those of the stopping tasks that still get connections
+	Behind  bool           // the packet filter lacks a change
+	Failure string         // why the last write has failed
+	Lasting bool           // writes have failed for long
+	Problem string         // see Ruleset
+	Blocked []redirect.Key // likewise
+}
+
+// NodeRoutes registers the route that this node serves to managers.
+func (h *Handler) NodeRoutes(r httpx.Router) {
+	r.WhileLoading().Post(nodePath, func(w http.ResponseWriter, r *http.Request) error {
+		var q question
+		if err := httpx.DecodeJSON(w, r, &q); err != nil {
+			return err
+		}
+		own, err := h.report(r.Context(), q)
+		if err != nil {
+			return err
+		}
+		return httpx.WriteJSON(w, http.StatusOK, own)
+	})
+}
+
+// report answers a question for this node.
+func (h *Handler) report(ctx context.Context, q question) (r report, err error) {
+	if h.Table == nil {
+		return r, nil
+	}
+	// First, so that the flush covers the withdrawal of each task that is not listed.
+	for _, id := range q.Stopping {
+		if c, known := h.Table.Choice(swarmspec.ContainerID(id)); known && c.Picked() && !c.LastResort() {
+			r.Serving = append(r.Serving, id)
+		}
+	}
+	flushing, cancel := context.WithTimeout(ctx, flushWait)
+	defer cancel()
+	r.Behind = h.Table.Flush(flushing) != nil
+	if lasting, err := h.Table.WriteFailure(); err != nil {
+		r.Behind, r.Failure, r.Lasting = true, fmt.Sprintf("%.*s", maxFailure, err), lasting
+	}
+	if h.Ruleset == nil || r.Behind {
+		return r, nil
+	}
+	if q.Review {
+		err = h.Ruleset.Review(ctx)
+	}
+	r.Problem, r.Blocked = h.Ruleset.Problem(), h.Ruleset.Blocked()
+	return r, err
+}
