@@ -51,17 +51,20 @@ func TestReplicaKeepsItsData(t *testing.T) {
 	s.write(fmt.Sprintf(keeper, 2))
 
 	s.run("stop", "")
-	awaitNoContainer(home)
 	home.Docker("volume", "prune", "-af")
 	s.run("start", "")
 	s.expect("db", readRows, "rows")
+	s.run("stop db", "")
 	s.ExpectSatl(0, "", "volume move "+home.Docker("volume", "ls", "-q")+" "+harness.Node(t, s.other(home)))
+	s.run("start db", "")
+	s.expect("db", readRows, "rows")
+	s.ExpectSatl(0, "", "volume move "+s.other(home).Docker("volume", "ls", "-q")+" "+harness.Node(t, home))
 	s.expect("db", readRows, "rows")
 
 	s.run("up --renew-anon-volumes", "")
 	s.expect("db", "ls /data; echo renewed >/data/$HOSTNAME", "")
 	s.run("rollback", "service shop_db keeps its renewed hostname and unnamed volumes")
-	s.run("stop", "")
+	s.ExpectSatl(0, "", "service scale shop_db=0 shop_web=0")
 	for _, d := range s.site.Nodes {
 		awaitNoContainer(d)
 		d.Docker("volume", "prune", "-af")

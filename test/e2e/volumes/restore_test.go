@@ -83,7 +83,9 @@ func TestRestoreBringsReplicasBack(t *testing.T) {
 	restore()
 
 	s.fillBrokers("mistake")
-	s.run("stop", "")
+	for name := range strings.FieldsSeq(s.Docker("service", "ls", "-q")) {
+		s.ExpectSatl(0, "", "service scale "+name+"=0")
+	}
 	awaitNoContainer(s.Daemon)
 	importAll()
 	s.run("start", "")
