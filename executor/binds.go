@@ -9,11 +9,13 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/executor/internal/mounts"
 	"satld/internal/host/hostdir"
+	"satld/internal/model/traits"
 	"satld/swarmspec"
 )
 
@@ -54,7 +56,7 @@ func (v *containerVolumes) provideSources(ctx context.Context, c *Container) err
 		if err := checkData(ctx, c, m); err != nil {
 			return err
 		}
-		if !m.CreateSource {
+		if !m.CreateSource || traits.SystemOwns(m.Source) {
 			continue
 		}
 		if err := createSource(m.Source); err != nil {
@@ -71,6 +73,19 @@ func (v *containerVolumes) provideSources(ctx context.Context, c *Container) err
 		}
 	}
 	return nil
+}
+
+// thisHost has the sources of bind mounts.
+const thisHost = mounts.Host("/")
+
+// availableMounts returns a copy of a container's mounts, without the operating system's files that the host lacks.
+func (v *containerVolumes) availableMounts(rec Record) ([]MountPoint, error) {
+	for _, m := range rec.Mounts {
+		if why := thisHost.Omission(m); why != "" {
+			v.log.with(rec).Warn("bind mount left out", "err", why)
+		}
+	}
+	return thisHost.Available(rec.Mounts, filepath.Join(v.records.dir, rec.ID))
 }
 
 // checkData returns an error if a task would get an empty directory in the place of its data.

@@ -97,7 +97,7 @@ func (a *containerAPI) Create(ctx context.Context, req CreateRequest) (string, [
 	if err := a.add(ctx, newContainer(rec)); err != nil {
 		return "", nil, err
 	}
-	return rec.ID, append(warnings, a.specs.socketWarnings(rec)...), nil
+	return rec.ID, append(warnings, a.specs.sourceWarnings(rec)...), nil
 }
 
 // add records a new container that has no task, and creates its volumes.

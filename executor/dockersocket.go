@@ -3,6 +3,7 @@
 package executor
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path"
@@ -25,10 +26,10 @@ func (w *specWriter) resolveMounts(r *Record, of func(ref string) ([]MountPoint,
 	return err
 }
 
-// socketWarnings warns if a container gets an empty directory in the place of Docker's socket.
-func (w *specWriter) socketWarnings(r Record) (warnings []string) {
+// sourceWarnings warns about missing sources that are not created, such as Docker's socket.
+func (w *specWriter) sourceWarnings(r Record) (warnings []string) {
 	for _, m := range r.Mounts {
-		if advice := w.socketAdvice(m.Spec); advice != "" {
+		if advice := cmp.Or(w.socketAdvice(m.Spec), thisHost.Omission(m)); advice != "" {
 			warnings = append(warnings, advice)
 		}
 	}

@@ -233,7 +233,9 @@ func (v *containerVolumes) fill(ctx context.Context, id string, m MountPoint, im
 // directories that `run -v` names. It returns the record with the paths to mount. The caller
 // calls created when the runtime has created the container, or failed to.
 func (v *containerVolumes) mount(ctx context.Context, rec Record) (_ Record, created func(), err error) {
-	rec.Mounts = slices.Clone(rec.Mounts)
+	if rec.Mounts, err = v.availableMounts(rec); err != nil {
+		return rec, nil, err
+	}
 	var releases []func() error
 	created = func() {
 		for _, release := range releases {

@@ -25,7 +25,7 @@ type MountPoint struct {
 	container.MountPoint
 	Spec mount.Mount // as requested; its options are in effect
 
-	CreateSource bool // a missing directory of the host is created, as `run -v` does
+	CreateSource bool // a missing directory of the host is created, as `run -v` does; but see Host.Available
 	Anonymous    bool // the volume was created for the container, and may be removed with it
 	// Unfilled means that the volume may not exist yet, or still has to be filled from the
 	// image. The container is not started before that is done.

@@ -222,7 +222,8 @@ func parseMount(m mount.Mount) (MountPoint, error) {
 	if err := CheckMount(m); err != nil {
 		return MountPoint{}, err
 	}
-	if m.Type == mount.TypeBind && (m.BindOptions == nil || !m.BindOptions.CreateMountpoint) {
+	mayBeMissing := m.BindOptions != nil && m.BindOptions.CreateMountpoint || isZoneFile(path.Clean(m.Source))
+	if m.Type == mount.TypeBind && !mayBeMissing {
 		if _, err := os.Stat(m.Source); errors.Is(err, fs.ErrNotExist) {
 			return MountPoint{}, mountError(m, "bind source path does not exist: %s", m.Source)
 		} else if err != nil {

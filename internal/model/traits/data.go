@@ -138,8 +138,7 @@ func System(source string) bool {
 	if below(source, "/dev/shm", "/run/media") {
 		return false
 	}
-	return source == "/" || below(source, "/dev", "/proc", "/sys", "/run", "/var/run", "/lib/modules",
-		"/etc/localtime", "/etc/timezone", "/etc/hosts", "/etc/ssl/certs", "/usr/share/zoneinfo")
+	return source == "/" || SystemOwns(source) || below(source, "/dev", "/sys", "/run", "/var/run", "/etc/ssl/certs")
 }
 
 func below(source string, dirs ...string) bool {
