@@ -113,10 +113,12 @@ func (h *Handler) effectsOf(declared []swarm.ServiceSpec, specs []*api.ServiceSp
 			}
 		}
 		out.Warnings = append(out.Warnings, h.Admit.UnnamedWarnings(spec, current)...)
+		out.Warnings = append(out.Warnings, h.Admit.HiddenFileWarnings(spec, current)...)
 		if text := h.Admit.NewDescription(spec, current); text != "" {
 			out.Descriptions[spec.Annotations.Name] = text
 		}
 	}
+	out.Warnings = append(out.Warnings, h.replacedSourceWarnings(specs)...)
 	return out
 }
 

@@ -89,6 +89,7 @@ func (h *Handler) showCause(ctx context.Context, serviceID string, tasks []swarm
 
 // NodeRoutes registers the routes that this node serves to managers.
 func (h *Handler) NodeRoutes(r httpx.Router) {
+	r.Post(replacedPath, h.serveReplaced)
 	if h.Evidence == nil {
 		return
 	}

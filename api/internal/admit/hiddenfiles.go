@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package admit
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/host/fstree"
+	"satld/internal/host/mounttable"
+	"satld/internal/host/program"
+	"satld/internal/model/remedy"
+	"satld/internal/util/escape"
+)
+
+// HiddenFileWarnings names the volumes in a service's working directory that hide files which its new image adds or changes.
+// Only an empty volume is filled from the image. Without both images on this node there is no warning. current is nil at creation.
+func (k *Checker) HiddenFileWarnings(next *api.ServiceSpec, current *api.Service) (warnings []string) {
+	if current == nil {
+		return nil
+	}
+	c, before := next.Task.GetContainer(), current.Spec.Task.GetContainer()
+	images, ok := k.Images.(layeredImages)
+	if !ok || c.Image == before.Image {
+		return nil
+	}
+	config, _ := imageConfig(c.Image, k.Images)
+	workDir := path.Join("/", cmp.Or(c.Dir, config.WorkingDir))
+	newFiles, newErr := images.Layers(c.Image)
+	oldFiles, oldErr := images.Layers(before.Image)
+	if newErr != nil || oldErr != nil || workDir == "/" {
+		return nil
+	}
+	for _, m := range c.Mounts {
+		target := path.Clean(m.Target)
+		hasCode := mounttable.IsBelow(workDir, target) || mounttable.IsBelow(target, workDir)
+		wasMounted := slices.ContainsFunc(before.Mounts, func(old api.Mount) bool { return old.Source == m.Source })
+		if !isFilledVolume(m) || !hasCode || !wasMounted {
+			continue
+		}
+		file, err := newFileIn(target, newFiles, oldFiles)
+		if err != nil {
+			warnings = append(warnings, fmt.Sprintf("WARNING: service %s: cannot check whether volume %s hides new files of its image: %v", next.Annotations.Name, m.Source, err))
+		} else if file != "" {
+			warnings = append(warnings, hiddenFileWarning(next, m, file))
+		}
+	}
+	return escape.Lines(warnings)
+}
+
+// isFilledVolume reports whether a mount is a named volume that got its first files from an image.
+func isFilledVolume(m api.Mount) bool {
+	noCopy := m.VolumeOptions != nil && m.VolumeOptions.NoCopy
+	return m.Type == api.MountTypeVolume && m.Source != "" && !isTemplate(m.Source) && !noCopy
+}
+
+// newFileIn returns a file in a directory that an image has added or changed, or "".
+func newFileIn(dir string, files, old fstree.Stack) (string, error) {
+	if resolved, err := program.FollowLinks(dir, files.Lstat); err == nil { // else the image lacks the directory
+		dir = resolved
+	}
+	return files.FirstNew(old, dir)
+}
+
+func hiddenFileWarning(spec *api.ServiceSpec, m api.Mount, file string) string {
+	const volume = "/satl-volume"
+	to := volume
+	if m.VolumeOptions != nil {
+		to = path.Join(volume, m.VolumeOptions.Subpath)
+	}
+	name := spec.Annotations.Name
+	copyFiles := remedy.Command("run", "--rm", "-u", "0", "-v", m.Source+":"+volume, "--entrypoint", "cp", spec.Task.GetContainer().Image, "-a", path.Clean(m.Target)+"/.", to)
+	return fmt.Sprintf("WARNING: service %s does not get the new %s of its image, because volume %s keeps its earlier files. "+
+		"To copy the image's files over those of the same name, run %s on the volume's node, and then %s",
+		name, file, m.Source, copyFiles, remedy.For(name, spec.Annotations.Labels).Restart())
+}
