@@ -82,9 +82,20 @@ func (s *sim) node(id string, change func(n *api.Node)) {
 	})
 }
 
-func (s *sim) down(id string) {
-	s.node(id, func(n *api.Node) { n.Status.State = api.NodeStatus_DOWN })
+// down marks nodes as down in one write, so that no task moves from one of them to another.
+func (s *sim) down(ids ...string) {
+	s.update(func(tx store.Tx) error {
+		for _, id := range ids {
+			n := store.GetNode(tx, id)
+			n.Status.State = api.NodeStatus_DOWN
+			if err := store.UpdateNode(tx, n); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
+
 func (s *sim) up(id string) {
 	s.update(func(tx store.Tx) error { // as the dispatcher does
 		n := store.GetNode(tx, id)
