@@ -30,7 +30,11 @@ func (w *stackWriter) identify(spec *api.ServiceSpec) error {
 	if id := replica.In(spec.Annotations.Labels); w.RollsBack() && id != "" && volumestate.HasReplica(w.tx, id) {
 		spec.Annotations.Labels = replica.NewID().Put(spec.Annotations.Labels)
 	}
-	restoration, err := restorationOf(w.tx, spec, w.RollsBack() || slices.Contains(w.renamed, spec.Annotations.Name))
+	continues := w.RollsBack() || slices.Contains(w.renamed, spec.Annotations.Name)
+	if !continues && !stacks.StartsAfresh(spec) {
+		volumestate.IdentifyByName(w.tx, spec)
+	}
+	restoration, err := restorationOf(w.tx, spec, continues)
 	if err != nil {
 		return err
 	}

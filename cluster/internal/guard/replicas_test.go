@@ -78,3 +78,20 @@ func TestNewServiceContinuesAnImportedReplica(t *testing.T) {
 		})
 	}
 }
+
+func TestReplicaWithADirectoryGetsItsHostnameBack(t *testing.T) {
+	directory := api.Mount{Type: api.MountTypeBind, Source: "/srv/data", Target: "/data"}
+	deployed := func(force uint64, mounts ...api.Mount) replica.ID { // in a new cluster
+		s := newShop(t)
+		s.deployReplica("db:1", replica.NewID(), force, mounts...)
+		return s.replicaOf("db")
+	}
+	// The value must never change: backups depend on it.
+	const stable = "e32b566c2059"
+	if got := deployed(0, directory); got != stable {
+		t.Errorf("got replica %s, want %s", got, stable)
+	}
+	if deployed(1, directory) == stable || deployed(0) == stable {
+		t.Error("a renewal or a service without a directory has got the stable ID")
+	}
+}

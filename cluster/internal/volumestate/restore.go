@@ -174,6 +174,19 @@ func mountsAs(m api.Mount, service, volume string) bool {
 	return volumeapi.SourceMatches(volumeapi.ForService(m.Source, service), volume)
 }
 
+// IdentifyByName gives the replica of a new service that writes to a bind mount an ID that follows from its name. A copy
+// of a directory has no marks, so only then does a restored service get its hostname back. An ID that has unnamed
+// volumes is not used again: `down` leaves these behind, and their marks have the hostname.
+func IdentifyByName(tx store.ReadTx, spec *api.ServiceSpec) {
+	task := composeTask(spec)
+	if replica.In(spec.Annotations.Labels) == "" || task.Stack == "" || !traits.OfService(spec).Has(traits.WritesPath) {
+		return
+	}
+	if id := task.StableID(); !HasReplica(tx, id) && store.GetResource(tx, unnamedID(id)) == nil {
+		spec.Annotations.Labels = id.Put(spec.Annotations.Labels)
+	}
+}
+
 // HasReplica reports whether a service has an ID.
 func HasReplica(tx store.ReadTx, id replica.ID) bool {
 	for s := range storepeek.EachService(tx) {

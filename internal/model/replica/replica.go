@@ -3,8 +3,8 @@
 // Package replica lets the replica of a Compose service outlast its tasks, as Docker's container outlasts its processes.
 //
 // `satl compose` gives the service an ID, and the orchestrator passes it to the tasks of one slot. The ID is their host name.
-// A node marks an unnamed volume with a Claim once such a task has changed it. The leader chooses among the
-// claims, and tells later tasks which Volumes to mount. An unchanged volume is removed with its container.
+// A node marks the unnamed volumes of such a task with a Claim. The leader chooses among the claims, and tells the tasks
+// which Volumes to mount. A task starts only after that. A migration claims a volume only if it has changed it.
 //
 // The node also puts a Mark on each volume that the replica writes to, named or not. Exports and clones carry the
 // marks, and the leader gives a new service the ID and the unnamed volumes that such copies name.
@@ -14,6 +14,7 @@ package replica
 
 import (
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"maps"
@@ -29,6 +30,8 @@ const (
 	Label = "satl.replica"
 	// LabelVolumes has the Volumes of a task.
 	LabelVolumes = Label + ".volumes"
+	// LabelPristine has the fingerprints by which a node recognizes that an unnamed volume has only the files of an image.
+	LabelPristine = Label + ".pristine"
 )
 
 // ID identifies a replica. It has the form of a container's short ID, and is "" for tasks that have nothing in common.
@@ -42,7 +45,18 @@ var idPattern = regexp.MustCompile(`^[0-9a-f]{12}$`)
 func NewID() ID {
 	raw := make([]byte, idLength/2)
 	_, _ = rand.Read(raw) // never fails
-	raw[0] |= 0xc0        // resolvers take a name of digits for an address
+	return idFrom(raw)
+}
+
+// StableID returns the ID that follows from the names of a task's project and service. It never changes, because
+// programs store their data under their hostname.
+func (t Task) StableID() ID {
+	sum := sha256.Sum256([]byte(t.Stack + "\x00" + t.FileKey()))
+	return idFrom(sum[:idLength/2])
+}
+
+func idFrom(raw []byte) ID {
+	raw[0] |= 0xc0 // resolvers take a name of digits for an address
 	return ID(hex.EncodeToString(raw))
 }
 
@@ -77,7 +91,7 @@ func (id ID) Put(labels map[string]string) map[string]string {
 	return out
 }
 
-// Claim says that a task has changed an unnamed volume of its replica.
+// Claim says that a task keeps an unnamed volume for its replica.
 type Claim struct {
 	Replica ID
 	TaskID  string
@@ -96,7 +110,7 @@ func ClaimIn(labels map[string]string) Claim {
 	return Claim{ID(fields[0]), fields[1], fields[2]}
 }
 
-// Volumes has the names of a replica's unnamed volumes with data, by their targets.
+// Volumes has the names of a replica's unnamed volumes, by their targets.
 type Volumes map[string]string
 
 // VolumesOf returns those that the leader has given a task.

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"satld/internal/model/replica"
 	"satld/test/e2e/internal/harness"
 )
 
@@ -20,7 +21,7 @@ type step struct {
 	deploys        bool // it changes what a rollback returns to
 	removesService bool // as in Docker, that gives up a volume without a name
 	needsWorker    bool
-	needsVolume    bool  // a directory carries no host name into a backup
+	needsVolume    bool  // the guide's backup has only volumes
 	undoes         *step // must be the last deploy before it
 }
 
@@ -101,6 +102,10 @@ func stopAndStart(p *project) {
 func downAndUp(p *project) {
 	p.compose(p.current, 0, "down")
 	p.compose(p.current, 0, "up")
+	if p.current.Source == directory { // a backup could not tell it
+		p.host = string(replica.Task{Stack: "shop", Service: p.current.service()}.StableID())
+		return
+	}
 	p.endReplica()
 }
 
