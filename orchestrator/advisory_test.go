@@ -49,7 +49,11 @@ func TestHealthLabelJudgesUpdates(t *testing.T) {
 						s.expectEnd(2*presetWindow, updateCompletes)
 						return
 					}
-					s.expectEnd(2*StartLimit, updateRollsBack)
+					want := updateRollsBack
+					if change != nil { // the task still runs, and may write
+						want = api.UpdateStatus_PAUSED
+					}
+					s.expectEnd(2*StartLimit, want)
 					if why := s.service().UpdateStatus.Message; !strings.Contains(why, c.why) {
 						t.Errorf("%s\n%s", why, s.dump())
 					}

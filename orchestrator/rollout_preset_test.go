@@ -151,7 +151,7 @@ func TestEarlierTasksStayWatched(t *testing.T) {
 
 func TestOneCrashDowngradesNoData(t *testing.T) {
 	type reports = []condition.Condition // of one task after the other
-	crash := condition.Condition{Cause: condition.Exited}
+	crash := crashAfterWrite
 	neverRestarted := func(spec *api.ServiceSpec) { spec.Task.Restart.Condition = api.RestartOnNone }
 	readOnly := func(spec *api.ServiceSpec) { spec.Task.GetContainer().Mounts[0].ReadOnly = true }
 	for name, c := range map[string]struct {
@@ -159,16 +159,19 @@ func TestOneCrashDowngradesNoData(t *testing.T) {
 		reports reports
 		want    api.UpdateStatus_UpdateState
 	}{
-		"once":                    {nil, reports{crash}, updateCompletes},
-		"out of memory":           {nil, reports{{Cause: condition.OutOfMemory}}, updateCompletes},
-		"twice":                   {nil, reports{crash, crash}, updateRollsBack},
-		"unhealthy":               {nil, reports{{Cause: condition.Unhealthy}}, updateRollsBack},
-		"the user's rollback":     {labels(facts.LabelFilled, ""), reports{crash}, updateRollsBack},
-		"read-only":               {readOnly, reports{crash}, updateRollsBack},
-		"never restarted":         {neverRestarted, reports{crash}, api.UpdateStatus_PAUSED},
-		"once without a leader":   {nil, reports{{Restarts: restart.Tally{Count: 1, InRow: 1}}}, updateCompletes},
-		"twice without a leader":  {nil, reports{{Restarts: restart.Tally{Count: 2, InRow: 2}}}, updateRollsBack},
-		"worker without a leader": {nil, reports{{Restarts: restart.Tally{Count: 2}}}, updateCompletes},
+		"once":                      {nil, reports{crash}, updateCompletes},
+		"out of memory":             {nil, reports{{Cause: condition.OutOfMemory}}, updateCompletes},
+		"twice":                     {nil, reports{crash, crash}, api.UpdateStatus_PAUSED},
+		"twice without a write":     {nil, reports{crashUntouched, crashUntouched}, updateRollsBack},
+		"only the first writes":     {nil, reports{crash, crashUntouched}, api.UpdateStatus_PAUSED},
+		"unhealthy":                 {nil, reports{{Cause: condition.Unhealthy}}, api.UpdateStatus_PAUSED},
+		"unhealthy without a write": {nil, reports{{Cause: condition.Unhealthy, Untouched: true}}, updateRollsBack},
+		"the user's rollback":       {labels(facts.LabelFilled, ""), reports{crash}, updateRollsBack},
+		"read-only":                 {readOnly, reports{crash}, updateRollsBack},
+		"never restarted":           {neverRestarted, reports{crash}, api.UpdateStatus_PAUSED},
+		"once without a leader":     {nil, reports{{Restarts: restart.Tally{Count: 1, InRow: 1}}}, updateCompletes},
+		"twice without a leader":    {nil, reports{{Restarts: restart.Tally{Count: 2, InRow: 2}}}, api.UpdateStatus_PAUSED},
+		"worker without a leader":   {nil, reports{{Restarts: restart.Tally{Count: 2}}}, updateCompletes},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, 1, func(s *sim) {

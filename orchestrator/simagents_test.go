@@ -15,6 +15,7 @@ import (
 
 	"satld/internal/model/advisory"
 	"satld/internal/model/condition"
+	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
 )
 
@@ -164,6 +165,7 @@ func (s *sim) step(t *api.Task) time.Duration {
 		}
 		due = now
 		status.State, status.Message = api.TaskStateStarting, "starting"
+		status.RuntimeStatus = &api.TaskStatus_Container{Container: &api.ContainerStatus{}}
 		if b.script.pid != 0 {
 			condition.Condition{Health: condition.Pending, PID: b.script.pid}.Put(status)
 		}
@@ -189,6 +191,11 @@ func (s *sim) step(t *api.Task) time.Duration {
 	}
 	if wait := due.Sub(now); wait > 0 {
 		return wait
+	}
+	if status.State > api.TaskStateRunning && taskstate.Of(t).Rollout.DataOf != "" { // scripts write no data
+		c := condition.Of(&api.Task{Status: *status})
+		c.Untouched = true
+		c.Put(status)
 	}
 	status.Timestamp, status.AppliedAt = timestamp(now), timestamp(now)
 	written := s.tryUpdate(func(tx store.Tx) error {

@@ -55,6 +55,10 @@ type Condition struct {
 	// NoListener means that a task with the preset has no socket on which clients could reach it. False may mean unknown.
 	NoListener bool `json:",omitzero"`
 
+	// These are only set on a task with taskstate.Rollout.DataOf.
+	Untouched bool   `json:",omitzero"`  // it has ended, and its data is as it was before its start
+	Snapshots string `json:",omitempty"` // of its volumes from before its start, as VOLUME@NAME and separated by spaces
+
 	// Lasted means that a task of a service that may complete has run for longer than facts.BriefRun.
 	Lasted bool `json:",omitzero"`
 

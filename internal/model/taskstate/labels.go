@@ -29,6 +29,8 @@ const (
 	LabelCanary   = "satl.rollout.canary"
 	labelPromoted = "satl.rollout.promoted"
 	LabelReplaces = "satl.rollout.replaces"
+	LabelDataOf   = "satl.rollout.data-of"
+	labelDataFits = "satl.rollout.data-fits"
 
 	LabelStopped   = "satl.stopped"
 	LabelGranted   = "satl.replace.granted"
@@ -138,6 +140,10 @@ func (s *State) decode(key, value string) {
 		s.Rollout.PromotedAt = parseTime(value)
 	case LabelReplaces:
 		s.Rollout.Replaces = value
+	case LabelDataOf:
+		s.Rollout.DataOf = value
+	case labelDataFits:
+		s.Rollout.DataFits = Program(value)
 
 	case LabelStopped:
 		s.Stop.OrderedAt = parseTime(value)
@@ -237,6 +243,8 @@ func (s *State) encode() []label {
 		optional(LabelCanary, string(s.Rollout.Canary)),
 		optional(labelPromoted, formatTime(s.Rollout.PromotedAt)),
 		optional(LabelReplaces, s.Rollout.Replaces),
+		optional(LabelDataOf, s.Rollout.DataOf),
+		optional(labelDataFits, string(s.Rollout.DataFits)),
 
 		optional(LabelStopped, formatTime(s.Stop.OrderedAt)),
 		optional(LabelGranted, formatTime(s.Stop.GrantedAt)),

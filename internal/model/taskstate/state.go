@@ -86,7 +86,15 @@ type Rollout struct {
 	PromotedAt time.Time
 	// Replaces is the ID of the old task that leaves traffic while this one serves. It is set until that and the rollout have ended.
 	Replaces string
+	// DataOf is the ID of the last task that has served on the same data with another image or command. It is set if
+	// a rollback depends on whether this task changes that data.
+	DataOf string
+	// DataFits is the program of that task, if no other one had changed the data when this task was created.
+	DataFits Program
 }
+
+// Program identifies an image and a command.
+type Program string
 
 // Canary is the kind of a canary, with the values of swarmspec.CanaryTraffic.
 type Canary string

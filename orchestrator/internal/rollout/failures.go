@@ -118,7 +118,11 @@ func rollsBack(s *snapshot.Snapshot, sl *snapshot.Slot) bool {
 	if slices.ContainsFunc(s.Progress(), func(p *snapshot.Progress) bool { return p.Slot == sl && p.Failure == nil }) {
 		count.failed++
 	}
-	return config.Exceeds(count.failed, count.total) && withFallback(s).PreviousSpec != nil
+	if !config.Exceeds(count.failed, count.total) {
+		return false
+	}
+	fallback := withFallback(s).PreviousSpec
+	return fallback != nil && s.Conversion(&fallback.Task) == nil
 }
 
 // withFallback returns a copy of the service whose previous spec is the one to return to after a failure.
@@ -147,6 +151,8 @@ func giveUp(s *snapshot.Snapshot, last *snapshot.Task) intent.Write {
 		return pause(why)
 	case firstCrashWithData(s, last): // its restart policy allows no second attempt
 		return pause(why + "; one crash rolls back no service with data")
+	case s.Conversion(&service.PreviousSpec.Task) != nil:
+		return pause(why + "; it was not rolled back, because the new version may have changed its data")
 	}
 	service.Spec, service.SpecVersion = *service.PreviousSpec, service.PreviousSpecVersion
 	service.PreviousSpec, service.PreviousSpecVersion = nil, nil
@@ -245,21 +251,13 @@ func endsServer(s *snapshot.Snapshot, t *snapshot.Task) bool {
 	return !task.EndedByItself(old.Task)
 }
 
-// guardsData reports whether a failure of a task would cause a rollback that the user has not asked for, although
-// the task may have upgraded its data.
-func guardsData(s *snapshot.Snapshot, t *snapshot.Task) bool {
-	if !s.Rollout.Updating() || !s.PresetChose(facts.FailureAction) {
-		return false
-	}
-	d := traits.OfService(&s.Service.Spec, t.Task)
-	_, writes := d.Written()
-	return writes && d.Order != traits.ChosenStartFirst
-}
+// guardsData reports whether a failure would cause a rollback that the user has not asked for, although the service has data.
+func guardsData(s *snapshot.Snapshot) bool { return s.Rollout.Updating() && s.GuardsData() }
 
 // firstCrashWithData reports whether the end of a task is too little evidence for a rollback.
 // A verdict of its probe is enough, because that takes several failures.
 func firstCrashWithData(s *snapshot.Snapshot, t *snapshot.Task) bool {
-	if !guardsData(s, t) {
+	if !guardsData(s) {
 		return false
 	}
 	if t.Status.State == api.TaskStateCompleted {
@@ -283,5 +281,5 @@ func failedAlone(s *snapshot.Snapshot, t *snapshot.Task) bool {
 	if !followsFailure(t.Task, condition.Of(t.Task).Restarts) || t.ExcusedBy() != "" {
 		return false
 	}
-	return t.Tally().Count > 1 || !guardsData(s, t)
+	return t.Tally().Count > 1 || !guardsData(s)
 }

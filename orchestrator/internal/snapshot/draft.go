@@ -60,6 +60,7 @@ func (d *Draft) ChargeCurrentSpec() {
 func (s *Snapshot) NewTask(key Key) *Draft {
 	t := s.taskOf(s.Service, key)
 	identify(s, t, replica.In(s.Service.Spec.Annotations.Labels))
+	s.describeData(t, key)
 	if s.Canaries.Holds {
 		t.State.Rollout.Canary = s.Canaries.Kind()
 	}

@@ -61,6 +61,9 @@ func describeRollout(s *Snapshot) {
 	if s.UpdateIsHeld() || updatePaused {
 		s.Model = modelOf(s)
 	}
+	if state.Phase == rolloutstate.Paused && s.Model != nil && s.Conversion(&s.Model.Spec) != nil {
+		s.Model = nil
+	}
 }
 
 func canaryPhaseOf(s *Snapshot) CanaryPhase {

@@ -5,6 +5,9 @@ package specs
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
 	"math"
 	"time"
 
@@ -15,6 +18,7 @@ import (
 	"satld/internal/model/restart"
 	"satld/internal/model/revision"
 	"satld/internal/model/rolloutstate"
+	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/orchestrator/internal/placement"
 	"satld/swarmspec"
@@ -65,6 +69,15 @@ func Allows(p *api.Placement, n *api.Node) bool { return placement.Allows(p, n) 
 func SameImage(a, b *api.TaskSpec) bool {
 	x, y := a.GetContainer(), b.GetContainer()
 	return x != nil && y != nil && x.Image == y.Image
+}
+
+// ProgramOf returns the digest of a spec's image and command.
+func ProgramOf(t *api.TaskSpec) taskstate.Program {
+	sum := sha256.New()
+	if c := t.GetContainer(); c != nil {
+		fmt.Fprintf(sum, "%q %q %q", c.Image, c.Command, c.Args)
+	}
+	return taskstate.Program(hex.EncodeToString(sum.Sum(nil)[:8]))
 }
 
 // SameVersion reports whether two versions are known and equal.
