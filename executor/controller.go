@@ -230,6 +230,9 @@ func (c *controller) Start(ctx context.Context) error {
 			return err
 		}
 		start := func(files []jail.File) error {
+			if err := c.executor.volumes.announceData(ctx, ctr); err != nil {
+				return err
+			}
 			if err := c.executor.networkSetup.restore(ctx, c.task().Networks); err != nil {
 				return err
 			}
@@ -243,7 +246,7 @@ func (c *controller) Start(ctx context.Context) error {
 				c.log().Warn("cannot start task", "err", err)
 				c.executor.reports.reportFailure(ctr, stepApply)
 			}
-			return interrupted(ctx, fmt.Errorf("start container: %w", err))
+			return cmp.Or(c.executor.volumes.compareBaseline(ctx, ctr), interrupted(ctx, fmt.Errorf("start container: %w", err)))
 		}
 	}
 	if err := c.followSuspension(ctx, ctr); err != nil {
@@ -272,6 +275,9 @@ func (c *controller) Wait(ctx context.Context) error {
 		c.standby.Store(false)
 		ctr.changed.Notify()
 	}
+	if len(ctr.record().Snapshots) > 0 && ctr.proven() { // also those of earlier updates, which have failed
+		c.executor.bg.Go(func() { c.executor.volumes.dropSnapshots(ctx, ctr, updateSnapshotPrefix) })
+	}
 	return c.executor.volumes.watching(ctx, ctr, func() error { return c.await(ctx, ctr, false) })
 }
 
@@ -291,6 +297,9 @@ func (c *controller) await(ctx context.Context, ctr *Container, untilReady bool)
 		case <-ready:
 			return c.executor.backends.awaitConfirmed(ctx, ctr)
 		case <-done:
+			if err := c.executor.volumes.compareBaseline(ctx, ctr); err != nil {
+				return err
+			}
 			runsOnce := traits.TaskLifetime(c.task()).IsJob()
 			if rec = ctr.record(); runsOnce && !rec.Failed() && !rec.StoppedForShutdown() {
 				return nil // it may have completed before the machine was shut down, and must not run twice
@@ -322,7 +331,12 @@ func (c *controller) halt(ctx context.Context, kill bool) error {
 	c.reportOverdue(ctr) // the label may have arrived while the daemon was away
 	ctr.change(func(r *Record) { r.Alone.Policy = nil })
 	c.executor.supervisor.endHold(ctr)
-	halt := func() error { return c.executor.supervisor.halt(ctx, ctr, kill) }
+	halt := func() error {
+		if err := c.executor.supervisor.halt(ctx, ctr, kill); err != nil {
+			return err
+		}
+		return c.executor.volumes.compareBaseline(ctx, ctr)
+	}
 	return interrupted(ctx, c.executor.volumes.watching(ctx, ctr, halt))
 }
 

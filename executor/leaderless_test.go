@@ -215,6 +215,7 @@ func TestMemberWithoutLeader(t *testing.T) {
 		leaderless(t, source, func(t *testing.T, b *bench, task *api.Task) {
 			task.ServiceAnnotations.Labels = map[string]string{preset.Label: preset.Production}
 			task.Spec.GetContainer().Mounts = []api.Mount{{Type: api.MountTypeVolume, Source: source, Target: "/data"}}
+			tied(task)
 			bad := failingSwitch(b)
 			if err := prepared(t, b, task).Start(t.Context()); err != nil {
 				t.Fatal(err)

@@ -5,6 +5,7 @@ package executor
 import (
 	"context"
 	"maps"
+	"strings"
 
 	"satld/internal/model/replica"
 	"satld/internal/util/loop"
@@ -18,6 +19,9 @@ func replicaLabels(r Record, m MountPoint) map[string]string {
 	if m.Kept() {
 		labels[replica.Label], labels[volume.AnonymousLabel] = m.Claim.String(), ""
 		target = m.Destination
+	}
+	if m.Kept() && len(m.Pristine) > 0 {
+		labels[replica.LabelPristine] = strings.Join(m.Pristine, " ")
 	}
 	if task := r.Compose(); task.Stack != "" {
 		task.Mark(r.Replica, target, r.Created).AddTo(labels)

@@ -51,6 +51,7 @@ func TestTwoAgentsPrepareOneContainer(t *testing.T) {
 		if !errors.Is(err, exec.ErrTaskPrepared) {
 			t.Fatalf("the second agent: %v", err)
 		}
+		b.leader.set(true, nil)
 		if err := errors.Join(second.Start(t.Context()), <-first); err != nil {
 			t.Fatal(err)
 		}

@@ -118,9 +118,13 @@ func (s *supervisor) tryStart(ctx context.Context, c *Container, files []jail.Fi
 	if err := s.volumes.provideSources(ctx, c); err != nil {
 		return err
 	}
+	if err := s.volumes.renewPristine(ctx, c, root); err != nil {
+		return err
+	}
 	if err := s.volumes.notePristine(ctx, c); err != nil {
 		return err
 	}
+	s.volumes.noteBaseline(ctx, c)
 	rec, created, err := s.volumes.mount(ctx, c.record())
 	if err != nil {
 		return err

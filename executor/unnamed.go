@@ -11,16 +11,15 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 
 	"satld/internal/model/replica"
+	"satld/internal/model/traits"
 	"satld/internal/util/loop"
 )
 
 // This file is the node's part in keeping the unnamed volumes of a replica: see package replica.
 
 const (
-	// changePoll is the least time between two looks at volumes that are still unchanged. After a slow look, the
-	// pause is changeCost times as long as that was.
-	changePoll = time.Second
-	changeCost = 100
+	// claimRetry is the first pause after a claim or its report has failed.
+	claimRetry = time.Second
 	// claimWait is how long a task's status waits until the leader knows its volumes.
 	claimWait = time.Minute
 )
@@ -50,41 +49,27 @@ func keptVolumes(r Record) replica.Volumes {
 }
 
 func keep(r Record, m *MountPoint) {
-	m.Anonymous, m.Pristine = false, nil
+	m.Anonymous = false
 	m.Claim = replica.Claim{Replica: r.Replica, TaskID: r.TaskID, Target: m.Destination}
 }
 
-// mayClaim reports whether a container has volumes that its replica keeps once they have changed.
+// mayClaim reports whether a container has volumes that its replica does not keep yet.
 func mayClaim(r Record) bool { return r.Replica != "" && hasAnonymous(r) }
 
 func hasAnonymous(r Record) bool {
 	return slices.ContainsFunc(r.Mounts, func(m MountPoint) bool { return m.Anonymous })
 }
 
-// notePristine records the state of such volumes before the first start. It is called before and after the runtime
-// has created mount points in them, because a jail's are removed with it.
-func (v *containerVolumes) notePristine(ctx context.Context, c *Container) error {
-	rec := c.record()
-	if !hasAnonymous(rec) || !rec.Started.IsZero() {
-		return nil
-	}
-	// Any task of the service becomes its replica if a scale-down leaves only that one.
+// claimsUnwritten reports whether a container's volumes are data before it has written to them, because a server may
+// have the data in memory. A migration has nothing in memory once it has ended, and often runs a database's image.
+func (c *Container) claimsUnwritten() bool {
 	t := c.assignment()
-	mayBecomeReplica := t != nil && replica.In(t.ServiceAnnotations.Labels) != ""
-	if rec.Replica == "" && !mayBecomeReplica {
-		return nil
-	}
-	mounts := slices.Clone(rec.Mounts)
-	for i := range mounts {
-		if !mounts[i].Anonymous {
-			continue
-		}
-		if err := mounts[i].NotePristine(ctx); err != nil {
-			return err
-		}
-	}
-	c.change(func(r *Record) { r.Mounts = mounts })
-	return nil
+	return t != nil && mayClaim(c.record()) && !traits.TaskLifetime(t).IsJob()
+}
+
+// claimAll keeps the anonymous volumes of a task for its replica.
+func (v *containerVolumes) claimAll(ctx context.Context, c *Container) error {
+	return v.claim(ctx, c, func(MountPoint) bool { return true })
 }
 
 // claimChanged keeps the anonymous volumes that a task has changed for its replica.
@@ -97,8 +82,13 @@ func (v *containerVolumes) claimChanged(ctx context.Context, c *Container) error
 	if rec.Alone.Own.Count > 0 {
 		firstStart = rec.Created
 	}
+	return v.claim(ctx, c, func(m MountPoint) bool { return m.Changed(ctx, firstStart) })
+}
+
+func (v *containerVolumes) claim(ctx context.Context, c *Container, hasData func(MountPoint) bool) error {
+	rec := c.record()
 	for i, m := range rec.Mounts {
-		if !m.Anonymous || !m.Changed(ctx, firstStart) {
+		if !m.Anonymous || !hasData(m) {
 			continue
 		}
 		if err := ctx.Err(); err != nil {
@@ -116,24 +106,24 @@ func (v *containerVolumes) claimChanged(ctx context.Context, c *Container) error
 			r.Mounts = slices.Clone(r.Mounts)
 			r.Mounts[i] = m
 		})
-		v.log.with(rec).Info("unnamed volume has data", "volume", m.Name, "target", m.Destination)
+		v.log.with(rec).Info("replica keeps unnamed volume", "volume", m.Name, "target", m.Destination)
 	}
 	return nil
 }
 
-// watching claims volumes while a step of a task runs. It returns the step's result once the leader knows them,
+// watching runs a step of a task. It returns the step's result once the leader knows the task's unnamed volumes,
 // because the next status may create a successor.
 func (v *containerVolumes) watching(ctx context.Context, c *Container, step func() error) error {
 	defer v.markMeanwhile(ctx, c)()
 	if rec := c.record(); !mayClaim(rec) && !slices.ContainsFunc(rec.Mounts, MountPoint.Kept) {
 		return step()
 	}
-	polling, cancel := context.WithCancel(ctx)
-	polled := loop.Go(func() { v.pollChanges(polling, c) })
+	claiming, cancel := context.WithCancel(ctx)
+	claimed := loop.Go(func() { v.claimLate(claiming, c) })
 	result := step()
 	cancel()
-	<-polled
-	for begun := time.Now(); ctx.Err() == nil; loop.Sleep(ctx, changePoll) {
+	<-claimed
+	for begun := time.Now(); ctx.Err() == nil; loop.Sleep(ctx, claimRetry) {
 		err := v.reportChanged(ctx, c)
 		if err == nil {
 			return result
@@ -146,16 +136,17 @@ func (v *containerVolumes) watching(ctx context.Context, c *Container, step func
 	return ctx.Err()
 }
 
-func (v *containerVolumes) pollChanges(ctx context.Context, c *Container) {
-	for ctx.Err() == nil && mayClaim(c.record()) {
-		begun := time.Now()
-		err := v.claimChanged(ctx, c)
-		pause := max(changePoll, changeCost*time.Since(begun))
-		if err != nil && ctx.Err() == nil {
-			v.log.with(c.record()).Warn("cannot keep unnamed volume; will retry", "err", err)
-			pause = claimWait
+// claimLate claims the volumes of a task that has become the replica while it runs, as after a scale-down.
+func (v *containerVolumes) claimLate(ctx context.Context, c *Container) {
+	if !c.claimsUnwritten() || !c.record().State.Live() {
+		return
+	}
+	for range loop.Attempts(ctx, claimRetry, claimWait) {
+		err := v.claimAll(ctx, c)
+		if err == nil || ctx.Err() != nil {
+			return
 		}
-		loop.Sleep(ctx, min(pause, claimWait))
+		v.log.with(c.record()).Warn("cannot keep unnamed volume; will retry", "err", err)
 	}
 }
 

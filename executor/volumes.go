@@ -32,6 +32,8 @@ type Volumes interface {
 	UpdateLabels(ctx context.Context, name string, remove []string, add map[string]string) (volume.Volume, error)
 	Remove(ctx context.Context, name string) error
 	Snapshot(ctx context.Context, name string, snap volume.Snapshot, freeze volume.Freeze) (volume.Snapshot, error)
+	Snapshots(name string) ([]volume.Snapshot, error)
+	RemoveSnapshot(ctx context.Context, name, snapshot string) error
 	Clone(ctx context.Context, name, snapshot string, to volume.Spec, freeze volume.Freeze) (volume.Volume, error)
 	Export(ctx context.Context, name, snapshot string, w io.Writer, freeze volume.Freeze) error
 	// Hold keeps a volume for a container until Release. mounted means that an earlier daemon
@@ -96,9 +98,9 @@ func (v *containerVolumes) provide(ctx context.Context, c *Container, root strin
 // reportNewData tells the leader where a task is about to write. It outlasts a reconnection, because a task that
 // is removed before the next report leaves no trace of its data.
 func (v *containerVolumes) reportNewData(ctx context.Context) (err error) {
-	const firstPause, longestPause, patience = 100 * time.Millisecond, time.Second, 5 * time.Second
+	const patience = 5 * time.Second
 	begun := time.Now()
-	for range loop.Attempts(ctx, firstPause, longestPause) {
+	for range loop.Attempts(ctx, firstReportPause, longestReportPause) {
 		if err = v.leader.ReportVolumes(ctx); err == nil || time.Since(begun) >= patience {
 			break
 		}

@@ -39,6 +39,7 @@ func (s *Store) Clone(ctx context.Context, name, snapshot string, to Spec, freez
 	maps.Copy(labels, original.Labels)
 	maps.DeleteFunc(labels, func(key, _ string) bool { return key == LabelSchedule || strings.HasPrefix(key, composePrefix) })
 	delete(labels, replica.Label)
+	delete(labels, replica.LabelPristine)
 	for _, m := range replica.MarksIn(labels) {
 		m.Target, m.Copied = "", time.Now().UnixMilli() // a clone has a name
 		m.AddTo(labels)

@@ -43,6 +43,9 @@ type Volume struct {
 // External reports whether the driver options say where the data is.
 func (v Volume) External() bool { return isDevice(v.Options) }
 
+// InstantSnapshots reports whether a snapshot copies no files.
+func (v Volume) InstantSnapshots() bool { return v.Storage == kindZFS || v.Storage == kindBtrfs }
+
 // Anonymous reports whether the volume was created without a name.
 func (v Volume) Anonymous() bool {
 	_, ok := v.Labels[AnonymousLabel]

@@ -22,10 +22,14 @@ func (p *volumePlacer) withUnnamed(t *api.Task) *api.Task {
 	return t
 }
 
-// lacksUnnamed reports whether an earlier task of its replica has first written to a volume since a task was allocated.
+// lacksUnnamed reports whether another task of its replica has claimed a volume since a task was allocated. An older
+// task that runs is left to its update.
 func (p *volumePlacer) lacksUnnamed(t *api.Task) bool {
 	u, known := p.volumes.Unnamed[replica.Of(t)]
-	return known && !u.MountedBy(t) && swarmspec.Time(t.Meta.CreatedAt).After(u.Since)
+	if !known || u.MountedBy(t) {
+		return false
+	}
+	return t.Status.State < api.TaskStateRunning || swarmspec.Time(t.Meta.CreatedAt).After(u.Since)
 }
 
 // keptUnnamed returns the unnamed volumes of all services, also of stopped ones, as keys.

@@ -332,7 +332,7 @@ func (p *volumePlacer) lost(t *api.Task) string {
 		return ""
 	}
 	if p.lacksUnnamed(t) && taskstate.Of(t).Volume.LostReason == "" {
-		return "the previous task has written to an unnamed volume, which this task lacks"
+		return "another task has the replica's unnamed volume, which this task lacks"
 	}
 	if t.NodeID != "" && !slices.ContainsFunc(p.volumes.Holds, holds) {
 		return "" // no volume is held on its node

@@ -17,10 +17,8 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/api/types/volume"
 
-	"satld/internal/model/replica"
 	"satld/test/clients/internal/report"
 	"satld/test/clients/internal/sequence"
-	"satld/test/testutil"
 )
 
 // pollInterval is the least time between two looks at a project.
@@ -130,35 +128,6 @@ func (p *play) checkNoRollout(ctx context.Context) error {
 		for _, task := range tasks {
 			if slices.Contains(beforeStart, task.Status.State) && task.DesiredState != swarm.TaskStateShutdown {
 				return fmt.Errorf("a task of %s is %s", s.Spec.Name, task.Status.State)
-			}
-		}
-	}
-	return nil
-}
-
-// awaitClaims waits until satld has noticed the writes to the unnamed volumes of some services. It looks
-// once a second, and an update before that overlaps two tasks: see docs/reference/known-issues.md.
-func (p *play) awaitClaims(ctx context.Context, selected func(service string) bool) error {
-	containers, err := p.api.ContainerList(ctx, container.ListOptions{Filters: filter("name", p.at.Name)})
-	if err != nil {
-		return err
-	}
-	for _, c := range containers {
-		service := strings.TrimPrefix(c.Labels["com.docker.swarm.service.name"], p.at.Name+"_")
-		i := slices.IndexFunc(c.Mounts, func(m container.MountPoint) bool { return m.Destination == sequence.Unnamed })
-		if i < 0 || !selected(service) {
-			continue
-		}
-		for begun := time.Now(); ; time.Sleep(pollInterval) {
-			v, err := p.api.VolumeInspect(ctx, c.Mounts[i].Name)
-			if err != nil {
-				return err
-			}
-			if v.Labels[replica.Label] != "" {
-				break
-			}
-			if testutil.Expired(begun, time.Minute) {
-				return fmt.Errorf("satld does not notice the data in the unnamed volume of %s", service)
 			}
 		}
 	}

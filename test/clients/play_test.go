@@ -181,10 +181,7 @@ func (p *play) mark(ctx context.Context, step sequence.Step, mark rune) error {
 		return nil // which services run is a race
 	}
 	onBoth := func(service string) bool { return step.Docker.Get(sequence.Runs, service) != "" }
-	if err := p.tell(report.Request{Mark: string(mark)}, onBoth); err != nil || p.isDocker() {
-		return err
-	}
-	return p.awaitClaims(ctx, onBoth)
+	return p.tell(report.Request{Mark: string(mark)}, onBoth)
 }
 
 // tell sends a request to the running processes of some services.

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/condition"
 	"satld/internal/model/replica"
 	"satld/internal/model/taskstate"
 	"satld/internal/store/records"
@@ -30,10 +31,10 @@ type Unnamed struct {
 	Replica replica.ID
 	Chosen  []Claimed
 	Since   time.Time // when the task was created that has claimed the last of them
-	Passed  []string  `json:",omitempty"` // volumes that tasks have changed without having those. They are not deleted
+	Passed  []string  `json:",omitempty"` // volumes that tasks have claimed without having those. They are not deleted
 }
 
-// Claimed is a volume that a task has changed.
+// Claimed is a volume that a task has claimed.
 type Claimed struct {
 	Name string
 	replica.Claim
@@ -64,16 +65,18 @@ func (u Unnamed) names() []string {
 
 // with returns the choice after a task has claimed a volume.
 //
-// Tasks overlap while their volumes are unchanged, so two can each change their own. The older task wins: Redis may first
-// write when it is stopped, and that file has all that it has served. But after its node was away, it wins only if the successor has written nothing.
+// The first claim wins, and other tasks do not start. But a node of release 0.7.0 claims a volume only after a write, so an older
+// task may have served without a claim. That one wins: Redis may first write when it is stopped, and that file has all
+// that it has served. After its node was away, it wins only if the successor has claimed nothing.
 func (u Unnamed) with(c Claimed, writer *api.Task, now time.Time) Unnamed {
 	created, state := swarmspec.Time(writer.Meta.CreatedAt), taskstate.Of(writer)
 	older := !created.IsZero() && created.Before(u.Since)
-	servedLately := writer.DesiredState <= api.TaskStateRunning || now.Sub(state.Stop.OrderedAt) < lastWrite
+	served := writer.Status.State >= api.TaskStateRunning && condition.Of(writer).Passed()
+	lately := writer.DesiredState <= api.TaskStateRunning || now.Sub(state.Stop.OrderedAt) < lastWrite
 	switch {
 	case u.MountedBy(writer) && u.Volumes()[c.Target] == "":
 		u.Chosen, u.Since = append(u.Chosen, c), created
-	case older && servedLately && !state.Absent:
+	case older && served && lately && !state.Absent:
 		u.Passed = u.names()
 		u.Chosen, u.Since = []Claimed{c}, created
 	default:

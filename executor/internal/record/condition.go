@@ -61,6 +61,7 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 	}
 	c.Waived, c.Lasted, c.Advisory = r.Live.Waived, r.Alone.Lasted, r.AdvisoryState()
 	c.NoListener = r.NoListener // also during its stop, so that the order of its replacement stays
+	c.Untouched, c.Snapshots = r.Untouched, strings.Join(r.Snapshots, " ")
 	c.Starved, c.Struggled = r.Starved, r.Struggled
 	if r.AwaitsProof() {
 		r.addProof(&c)

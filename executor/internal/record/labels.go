@@ -36,7 +36,7 @@ func (r *Record) SetTaskLabels(labels map[string]string) {
 	r.Unready = labels[LabelReady] == "false"
 	r.Canary = swarmspec.CanaryTraffic(labels[swarmspec.LabelCanary])
 	r.InRollout = labels[labelRollout] != "" && labels[labelProven] == ""
-	r.Replaces = labels[taskstate.LabelReplaces]
+	r.Replaces, r.DataOf = labels[taskstate.LabelReplaces], labels[taskstate.LabelDataOf]
 	r.Restarts = int(restart.TallyOf(labels).Count)
 }
 

@@ -116,10 +116,15 @@ type Record struct {
 	Canary swarmspec.CanaryTraffic `json:",omitempty"` // until its task is promoted
 
 	// These are about the proof of its release.
-	Replaces   string        `json:",omitempty"` // see taskstate.Rollout
-	Struggled  bool          `json:",omitempty"` // see condition.Condition
-	FirstPass  time.Time     `json:"-"`          // of the probe that was the last to pass
-	Confirming time.Duration `json:"-"`          // see condition.Condition
+	Replaces     string        `json:",omitempty"` // see taskstate.Rollout
+	DataOf       string        `json:",omitempty"` // likewise
+	Baseline     string        `json:",omitempty"` // the fingerprint of that data before the first start, or "" if that is unknown
+	Untouched    bool          `json:",omitempty"` // see condition.Condition
+	Snapshots    []string      `json:",omitempty"` // likewise
+	OwnSnapshots bool          `json:",omitempty"` // no earlier task has taken them
+	Struggled    bool          `json:",omitempty"` // see condition.Condition
+	FirstPass    time.Time     `json:"-"`          // of the probe that was the last to pass
+	Confirming   time.Duration `json:"-"`          // see condition.Condition
 
 	// Live is the verdict of its first or only probe, and Ready that of a readiness probe beside it.
 	Live, Ready Verdict            `json:",omitzero"`

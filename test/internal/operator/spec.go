@@ -77,6 +77,8 @@ func (o *Operator) spec(name string, s schedule.Service) swarm.ServiceSpec {
 		update.FailureAction = swarm.UpdateFailureActionRollback
 	case schedule.ContinueUpdate:
 		update.FailureAction = swarm.UpdateFailureActionContinue
+	case schedule.PresetAction:
+		update.FailureAction = ""
 	}
 	mode := swarm.ServiceMode{Replicated: &swarm.ReplicatedService{Replicas: new(uint64(s[schedule.Replicas]))}}
 	if s.Has(schedule.Global) {

@@ -44,7 +44,11 @@ func (g *generator) addSharers() {
 func (g *generator) addReplica() {
 	writes := pick(g, WrittenAtStart, WrittenAtStart, WrittenAtStop, WrittenAtStop, NeverWritten)
 	order := pick(g, Setting{Preset, PresetRules}, Setting{StopFirst, 1})
-	g.addService(Cache, []Setting{{Unnamed, writes}, order, {Network, 1}}, Update, Update, Update, Scale, Scale)
+	settings := []Setting{{Unnamed, writes}, order, {Network, 1}}
+	if order.Field == Preset {
+		settings = append(settings, Setting{OnFailure, PresetAction})
+	}
+	g.addService(Cache, settings, Update, Update, Update, Scale, Scale)
 }
 
 // addRenames adds a service with data that changes its name. It is Slow, so that it still runs when its successor could start.

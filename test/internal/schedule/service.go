@@ -144,6 +144,7 @@ const (
 	PauseUpdate = iota
 	RollBackUpdate
 	ContinueUpdate
+	PresetAction // the spec names none
 )
 
 var fieldNames = []string{
@@ -163,7 +164,7 @@ var valueNames = [fields][]string{
 	Migration: {NoMigration: "none", GoodMigration: "good", BadMigration: "bad"},
 	On:        {OnAny: "any", OnWorkers: "workers", OnLabelled: "labelled"},
 	Reserve:   {Nothing: "nothing", Little: "little", Much: "much"},
-	OnFailure: {PauseUpdate: "pause", RollBackUpdate: "rollback", ContinueUpdate: "continue"},
+	OnFailure: {PauseUpdate: "pause", RollBackUpdate: "rollback", ContinueUpdate: "continue", PresetAction: "preset"},
 }
 
 // Setting gives a field a value.

@@ -33,7 +33,7 @@ func (p *process) sameData(o *process) bool {
 
 // hasData reports whether tasks of a spec have data that keeps them on their node.
 func (s *service) hasData(spec schedule.Service) bool {
-	return spec.Has(schedule.Volume) || s.replica.written()
+	return spec.Has(schedule.Volume) || s.replica.hasVolume()
 }
 
 // write adds a file of the process to its data.

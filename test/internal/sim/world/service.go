@@ -171,7 +171,7 @@ func (s *service) mayStop(p *process) bool {
 	if s.rollsBack && older && spec.Has(schedule.RollBackStopFirst) {
 		spec[schedule.StopFirst] = 1
 	}
-	if s.replica.written() || spec.Has(schedule.Address) || p.revision.Has(schedule.Address) { // the order gives way
+	if s.replica.hasVolume() || spec.Has(schedule.Address) || p.revision.Has(schedule.Address) { // the order gives way
 		spec[schedule.StopFirst] = 1
 	}
 	allAtOnce := spec.AllAtOnce(s.replicas() - s.vacancies())

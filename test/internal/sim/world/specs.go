@@ -13,6 +13,7 @@ import (
 	"satld/internal/model/facts"
 	"satld/internal/model/reason"
 	"satld/internal/model/replica"
+	"satld/internal/model/rolloutstate"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -132,6 +133,7 @@ func (s *service) read(stored *api.Service) {
 		s.w.logf("    %s v%d is %v: %s", s.name, spec[schedule.Version], u.State, u.Message)
 	}
 	s.readFilled(stored)
+	s.checkDowngrade(rolloutstate.Of(u), spec)
 	if spec != s.spec {
 		s.change(spec)
 	}

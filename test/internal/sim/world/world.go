@@ -111,7 +111,7 @@ func (w *world) check() {
 	w.job.check()
 	w.checkOneOffs()
 	for _, s := range w.services {
-		s.replica.observe()
+		s.observeReplica()
 		for _, p := range s.processes {
 			p.observeBackup()
 		}
