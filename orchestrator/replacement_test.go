@@ -46,6 +46,10 @@ func withPresetOrder(spec *api.ServiceSpec) {
 	spec.Annotations.Labels[facts.LabelFilled] = facts.UpdateOrder.String()
 }
 
+func withPublishedPort(spec *api.ServiceSpec) {
+	spec.Endpoint = &api.EndpointSpec{Ports: []*api.PortConfig{{PublishedPort: 8080, TargetPort: 80}}}
+}
+
 func withNodePort(spec *api.ServiceSpec) {
 	spec.Endpoint = &api.EndpointSpec{Ports: []*api.PortConfig{{PublishMode: api.PublishModeHost, PublishedPort: 80, TargetPort: 80}}}
 }
@@ -81,7 +85,8 @@ var kinds = map[string]struct {
 	goals [len(replacing)]goal
 }{
 	"start-first":         {specWith(2, withPresetOrder), [...]goal{proved, proved, proved, proved, proved, proved, proved}},
-	"single, start-first": {specWith(1, withPresetOrder), [...]goal{proved, proved, proved, proved, proved, proved, proved}},
+	"single, start-first": {specWith(1, withPresetOrder, withPublishedPort), [...]goal{proved, proved, proved, proved, proved, proved, proved}},
+	"single, no clients":  {specWith(1, withPresetOrder), [...]goal{readied, proved, readied, never, anyway, never, proved}},
 	"stop-first":          {specWith(2), [...]goal{readied, proved, proved, proved, anyway, proved, proved}},
 	"single, stop-first":  {specWith(1), [...]goal{readied, proved, readied, never, anyway, never, proved}},
 	"host port":           {specWith(2, withNodePort), [...]goal{readied, proved, readied, never, anyway, proved, proved}},
@@ -225,7 +230,7 @@ func TestSuccessorIsPreparedInPlace(t *testing.T) {
 		"limit for each node":        {2, specWith(2, withOnePerNode)},
 		"memory":                     {1, specWith(2, reserving(26))},
 		"memory, the preset's order": {1, specWith(2, reserving(26), withPresetOrder)},
-		"the same with one replica":  {1, specWith(1, reserving(40), withPresetOrder)},
+		"the same with one replica":  {1, specWith(1, reserving(40), withPresetOrder, withPublishedPort)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, c.nodes, func(s *sim) {

@@ -34,7 +34,7 @@ func anonymousVolumeWarnings(spec *swarm.ServiceSpec, ofImage map[string]struct{
 	return []string{fmt.Sprintf("service %s: each new task loses the files in %s: to keep them, mount a named volume there", spec.Name, strings.Join(d.Scratch, ", "))}
 }
 
-// UnnamedWarnings says what the next spec of a service means for its unnamed volumes with data. next is nil
+// UnnamedWarnings says what the next spec of a service means for the unnamed volumes that it keeps. next is nil
 // for a removal, and current at creation.
 func (k *Checker) UnnamedWarnings(next *api.ServiceSpec, current *api.Service) (warnings []string) {
 	if current == nil {
@@ -93,7 +93,7 @@ func (k *Checker) checkCanaryData(next *api.ServiceSpec, current *api.Service) e
 	return nil
 }
 
-// keptUnnamed returns an unnamed volume with data that a service keeps with its next spec.
+// keptUnnamed returns an unnamed volume that a service keeps with its next spec.
 func (k *Checker) keptUnnamed(next *api.ServiceSpec, current *api.Service) (name string, keeps bool) {
 	if revision.ReplicaAfter(&current.Spec, next) != replica.In(current.Spec.Annotations.Labels) {
 		return "", false

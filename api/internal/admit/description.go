@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
@@ -14,6 +15,7 @@ import (
 	"satld/internal/model/revision"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
+	"satld/swarmspec"
 )
 
 // NewDescription returns the description of an admitted spec in one line, or "" if an earlier deploy has shown the
@@ -25,14 +27,8 @@ func (k *Checker) NewDescription(next *api.ServiceSpec, current *api.Service) st
 	next = next.Copy()
 	next.Annotations.Labels = revision.ReplicaAfter(&current.Spec, next).Put(next.Annotations.Labels)
 	var seen traits.Seen // only tasks find this, so no deploy has shown it
-	sameReplica := replica.In(next.Annotations.Labels) == replica.In(current.Spec.Annotations.Labels)
-	if sameReplica && !sameTasks(next, &current.Spec) {
-		seen.Unnamed = k.unnamedOf(current)
-	}
 	if !sameTasks(next, &current.Spec) {
-		k.Cluster.Store().View(func(tx store.ReadTx) {
-			seen.NoListener = condition.NoListener(traits.Current(storepeek.TasksOf(tx, current.ID))...)
-		})
+		seen = k.seenBefore(next, current)
 	}
 	if text := k.describe(next, seen); text != k.describe(&current.Spec, traits.Seen{}) {
 		return text
@@ -40,15 +36,39 @@ func (k *Checker) NewDescription(next *api.ServiceSpec, current *api.Service) st
 	return ""
 }
 
+// seenBefore returns what the tasks of a service have found that also holds for its next spec.
+func (k *Checker) seenBefore(next *api.ServiceSpec, current *api.Service) (seen traits.Seen) {
+	if revision.ReplicaAfter(&current.Spec, next) == replica.In(current.Spec.Annotations.Labels) {
+		seen.Unnamed = k.unnamedOf(current)
+	}
+	k.Cluster.Store().View(func(tx store.ReadTx) {
+		seen.NoListener = condition.NoListener(traits.Current(storepeek.TasksOf(tx, current.ID))...)
+	})
+	return seen
+}
+
 func (k *Checker) describe(spec *api.ServiceSpec, seen traits.Seen) string {
+	image, _ := imageConfig(spec.Task.GetContainer().Image, k.Images)
+	seen.ImageVolumes = slices.Collect(maps.Keys(image.Volumes))
 	return k.traitsOf(spec, seen).String()
 }
 
 func (k *Checker) traitsOf(spec *api.ServiceSpec, seen traits.Seen) traits.Description {
-	onHost := slices.ContainsFunc(spec.Task.Networks, func(at *api.NetworkAttachmentConfig) bool { return k.isHostNetwork(at.Target) })
-	image, _ := imageConfig(spec.Task.GetContainer().Image, k.Images)
-	seen.ImageVolumes, seen.HostNetwork = slices.Collect(maps.Keys(image.Volumes)), onHost
-	return traits.Describe(traits.FromStore(spec), seen)
+	seen.HostNetwork = slices.ContainsFunc(spec.Task.Networks, func(at *api.NetworkAttachmentConfig) bool { return k.isHostNetwork(at.Target) })
+	d := traits.DescribeStarted(traits.FromStore(spec), seen)
+	if d.NeedsDependent() && !k.hasDependent(spec.Annotations.Name) {
+		return d.WithoutDependent()
+	}
+	return d
+}
+
+// hasDependent reports whether a stored service, or one that is about to be stored, depends on the one with a name.
+func (k *Checker) hasDependent(name string) (has bool) {
+	k.Cluster.Store().View(func(tx store.ReadTx) { has = swarmspec.HasDependent(tx, name) })
+	return has || slices.ContainsFunc(k.planned, func(other swarm.ServiceSpec) bool {
+		c := other.TaskTemplate.ContainerSpec
+		return c != nil && swarmspec.DependsOn(other.Labels, c.Labels, name)
+	})
 }
 
 func (k *Checker) isHostNetwork(ref string) bool {

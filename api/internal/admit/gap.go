@@ -10,10 +10,12 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
+	"satld/internal/util/escape"
 )
 
 // GapWarning names the preset if replacing the only task of a service would stop it before its successor starts, and the
@@ -24,13 +26,41 @@ func (k *Checker) GapWarning(declared *swarm.ServiceSpec, next *api.ServiceSpec,
 	if r := next.GetReplicated(); current == nil || choseOrder || chosePreset || r != nil && r.Replicas != 1 {
 		return ""
 	}
-	d := k.traitsOf(next, traits.Seen{Unnamed: k.unnamedOf(current)})
+	d := k.traitsOf(next, k.seenBefore(next, current))
 	if d.Order != traits.StopFirst || d.Overlap != traits.Freely || d.Lifetime.IsJob() || k.runningTasks(current) != 1 {
 		return ""
 	}
-	name := next.Annotations.Name
-	return fmt.Sprintf("WARNING: service %s has one task, which this update stops first, so any request to it fails until the new one serves. "+
-		"To avoid that, choose the preset%s", name, remedy.For(name, next.Annotations.Labels).How(remedy.Preset.To(preset.Production)))
+	return gapText(next) + ". To avoid that, choose the preset" + howFor(next, remedy.Preset.To(preset.Production))
+}
+
+// GuessedGapWarning names the setting that avoids the gap, if the preset stops the only task of a service first on a
+// guess: that it has no clients, or that its unnamed volumes have data. Otherwise it returns "".
+func (k *Checker) GuessedGapWarning(next *api.ServiceSpec, current *api.Service) string {
+	if current == nil || !facts.Filled(next.Annotations.Labels).Has(facts.UpdateOrder) {
+		return ""
+	}
+	seen := k.seenBefore(next, current)
+	d := k.traitsOf(next, seen)
+	if !d.Single || d.Lifetime.IsJob() || seen.NoListener || k.runningTasks(current) != 1 {
+		return ""
+	}
+	if d.NoClients == traits.NoDependent {
+		return gapText(next) + ". It publishes no port, and no service depends on it, so it may be a worker that must not run twice. " +
+			"If two copies may run at once, set start-first" + howFor(next, startFirst)
+	}
+	if hold, held := d.Held(traits.WritesUnnamed); held && len(seen.Unnamed) > 0 {
+		return escape.Line(gapText(next) + ". It may keep data in " + hold.Name + ". " +
+			"If it keeps none there, deploy once with --renew-anon-volumes, and set start-first" + howFor(next, startFirst))
+	}
+	return ""
+}
+
+func gapText(spec *api.ServiceSpec) string {
+	return fmt.Sprintf("WARNING: service %s has one task, which this update stops first, so any request to it fails until the new one serves", spec.Annotations.Name)
+}
+
+func howFor(spec *api.ServiceSpec, change remedy.Change) string {
+	return remedy.For(spec.Annotations.Name, spec.Annotations.Labels).How(change)
 }
 
 func (k *Checker) runningTasks(s *api.Service) (n int) {

@@ -52,17 +52,19 @@ type Input struct {
 	IgnoredLabels []string          // warnings about misspelled ones
 	Undone        uint64            // see readUndone
 
-	watches map[string]orchestrator.Watch // of a selected service
-	upSince map[string]time.Time          // see readUpSince
-	servers []server                      // see addServers
+	watches   map[string]orchestrator.Watch // of a selected service
+	described string                        // likewise
+	upSince   map[string]time.Time          // see readUpSince
+	servers   []server                      // see addServers
 
 	neighbours  neighbours   // see readNeighbours
 	apart       *satl.Note   // see readApart
 	awaitedPeer string       // see readAwaitedPeer
 	recent      recentDeploy // see readRecentDeploy
 	undid       undone       // see readUndone
-	hidden      bool         // see hiddenFromPeers
-	local       bool         // made from this node's containers, which lack most of the spec
+	conversion  *orchestrator.Conversion
+	hidden      bool // see hiddenFromPeers
+	local       bool // made from this node's containers, which lack most of the spec
 }
 
 // Record is the record of a failed deploy.
@@ -158,6 +160,7 @@ func Of(in Input) satl.Diagnosis {
 	in.adviseOnOverlap(d.LastFailure)
 	in.adviseOnOverlap(d.Problem)
 	in.adviseAfterRollback(d)
+	in.adviseAfterConversion(d.Problem)
 	in.blameDeploy(d.Problem)
 	in.blameDeploy(d.LastFailure)
 	d.Summary, d.Idle = in.summary(d, completed), in.idle(d, completed)
@@ -171,13 +174,10 @@ func Of(in Input) satl.Diagnosis {
 
 // description returns satl.Diagnosis.Description.
 func (in Input) description() string {
-	switch {
-	case in.local:
+	if in.local {
 		return traits.Describe(traits.Spec{Mounts: in.Service.Spec.Task.GetContainer().Mounts}, traits.SeenBy(in.Tasks...)).String()
-	case in.Selected:
-		return condition.Describe(&in.Service.Spec, traits.Current(in.Tasks)...).String()
 	}
-	return ""
+	return in.described
 }
 
 // trouble is a problem of one slot, or of the service.

@@ -26,9 +26,11 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/model/diskspace"
+	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
+	"satld/swarmspec"
 )
 
 // EvidencePath is where a node answers a list of task IDs with their evidence, by ID.
@@ -118,11 +120,13 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 			in.hidden = in.hiddenFromPeers(storepeek.EachService(tx))
 			in.neighbours = in.readNeighbours(tx)
 			in.apart, in.awaitedPeer = in.readApart(tx), in.readAwaitedPeer(tx)
+			in.conversion = orchestrator.ConversionOf(tx, svc, now)
 			in.Undone, in.undid = readUndone(tx, svc)
 			in.recent, in.upSince = in.readRecentDeploy(tx), in.readUpSince(tx)
 			in.Required, in.IgnoredLabels = requiredBy(tx, svc), x.ignoredLabels(svc)
 			if in.Selected {
 				in.watches = orchestrator.WatchesOf(tx, svc, now)
+				in.described = swarmspec.Describe(tx, &svc.Spec, traits.Current(in.Tasks)...).String()
 			}
 			in.lookAtOthers(tx, coming)
 			for _, job := range in.Jobs {

@@ -292,6 +292,7 @@ func (h *Handler) update(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
+	admitted.Warnings = append(admitted.Warnings, h.ifRestarts(h.Admit.GuessedGapWarning(grpcSpec, current), grpcSpec, current)...)
 	req := &api.UpdateServiceRequest{ServiceID: current.ID, Spec: grpcSpec, Rollback: rollback}
 	if err := h.Writer.Update(r.Context(), req, version, auth, r.URL.Query().Get("registryAuthFrom")); err != nil {
 		return err

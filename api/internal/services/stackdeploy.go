@@ -105,21 +105,30 @@ func (h *Handler) effectsOf(declared []swarm.ServiceSpec, specs []*api.ServiceSp
 			out.Warnings = append(out.Warnings, h.Admit.UnnamedWarnings(h.renamed(old, specs), old)...)
 		}
 	}
+	together := h.Admit.Together(declared)
 	for i, spec := range specs {
 		current := h.serviceNamed(spec.Annotations.Name)
-		if gap := h.Admit.GapWarning(&declared[i], spec, current); gap != "" {
-			if preview, err := h.previewOf(spec, current); err == nil && preview.Restarts { // else the write reports the error
-				out.Warnings = append(out.Warnings, gap)
-			}
-		}
+		gap := cmp.Or(together.GapWarning(&declared[i], spec, current), together.GuessedGapWarning(spec, current))
+		out.Warnings = append(out.Warnings, h.ifRestarts(gap, spec, current)...)
 		out.Warnings = append(out.Warnings, h.Admit.UnnamedWarnings(spec, current)...)
 		out.Warnings = append(out.Warnings, h.Admit.HiddenFileWarnings(spec, current)...)
-		if text := h.Admit.NewDescription(spec, current); text != "" {
+		if text := together.NewDescription(spec, current); text != "" {
 			out.Descriptions[spec.Annotations.Name] = text
 		}
 	}
 	out.Warnings = append(out.Warnings, h.replacedSourceWarnings(specs)...)
 	return out
+}
+
+// ifRestarts returns a warning, which may be "", if writing an admitted spec would replace tasks.
+func (h *Handler) ifRestarts(warning string, next *api.ServiceSpec, current *api.Service) []string {
+	if warning == "" {
+		return nil
+	}
+	if preview, err := h.previewOf(next, current); err != nil || !preview.Restarts { // the write reports the error
+		return nil
+	}
+	return []string{warning}
 }
 
 // renamed returns the spec in which a removed service continues under another name, or nil.

@@ -27,7 +27,7 @@ type Kind int
 // The kinds of data.
 const (
 	Volume  Kind = iota
-	Unnamed      // a volume of a Compose replica that a task has changed
+	Unnamed      // a volume that the replica of a Compose service keeps
 	Path         // the source of a bind mount
 	File         // a Path that its node knows to be no directory
 )

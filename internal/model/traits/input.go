@@ -28,6 +28,7 @@ type Spec struct {
 	ContainerLabels map[string]string
 	Mounts          []api.Mount
 	Restart         *api.RestartPolicy
+	Publishes       bool
 	HostPort        uint32 // the first fixed port of mode host
 	FixedAddress    string // the first
 	PerNode         uint64 // the limit of replicas
@@ -120,7 +121,7 @@ func FromStore(s *api.ServiceSpec) Spec {
 	spec.UpdateSettings = s.Update != nil
 	spec.StartFirst = new(s.Update != nil && s.Update.Order == api.UpdateConfig_START_FIRST)
 	if s.Endpoint != nil {
-		spec.HostPort = hostPort(s.Endpoint.Ports)
+		spec.Publishes, spec.HostPort = len(s.Endpoint.Ports) > 0, hostPort(s.Endpoint.Ports)
 	}
 	return spec
 }
@@ -153,6 +154,7 @@ func FromRequest(s *swarm.ServiceSpec) Spec {
 		spec.FixedAddress = cmp.Or(spec.FixedAddress, fixedaddr.Of(n.DriverOpts).Name())
 	}
 	if s.EndpointSpec != nil {
+		spec.Publishes = len(s.EndpointSpec.Ports) > 0
 		for _, p := range s.EndpointSpec.Ports {
 			if p.PublishMode == swarm.PortConfigPublishModeHost {
 				spec.HostPort = cmp.Or(spec.HostPort, p.PublishedPort)

@@ -28,7 +28,7 @@ func (d Data) String() string {
 func (h Hold) String() string {
 	switch h.Kind {
 	case WritesUnnamed:
-		return "it has written to " + h.Name
+		return "it keeps " + h.Name
 	case HostPort:
 		return "it has port " + h.Name + " of its node"
 	case FixedAddress:
@@ -73,17 +73,18 @@ func (d Description) updatesText() string {
 		if data, writes := d.Written(); writes {
 			return "updates start the new task first, as configured, so two tasks can write to " + data.String()
 		}
-		if d.Keeps && len(d.Scratch) > 0 {
-			return "updates start the new task first, but interrupt it once it has written to " + strings.Join(d.Scratch, " or ")
-		}
 		return "updates start the new task first"
 	}
 	effect := "updates stop each task before its successor starts"
 	if d.Single {
 		effect = "updates interrupt it"
 	}
-	if d.NoClients {
+	switch d.NoClients {
+	case NoListener:
 		return effect + ", because it listens on no port, so a second copy would help no client"
+	case NoDependent:
+		return effect + ", because it publishes no port, and no service depends on it"
+	case MayHaveClients:
 	}
 	if d.Overlap == Freely {
 		return effect + ", because its update order is stop-first"

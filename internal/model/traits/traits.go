@@ -8,6 +8,7 @@
 package traits
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 
@@ -19,8 +20,8 @@ import (
 // Description is what follows from a service's spec, and from what nodes have seen.
 type Description struct {
 	Data     []Data
-	Scratch  []string // the targets of unnamed volumes without data
-	Keeps    bool     // these become data once a task changes them
+	Scratch  []string // the targets of unnamed volumes that no replica keeps
+	Keeps    bool     // its replica keeps these from the start of its next task on
 	Holds    []Hold   // the reasons for Overlap
 	Overlap  Overlap
 	Order    Order
@@ -28,12 +29,23 @@ type Description struct {
 	Single   bool // it has at most one replica
 	Members  bool // each replica has data of its own, so they may be one replicated database
 	Recovers bool // the preset gives its start the time of a database
-	// NoClients means that the preset stops a single replica first because nothing can connect to it. An overlap would
+	Offered  bool // its spec says that it has clients
+	// NoClients is why the preset stops a single replica first although its tasks could overlap. An overlap would
 	// save no request, and would run a bot or a scheduler twice.
-	NoClients bool
+	NoClients NoClients
 	// Singleton means that the update settings of a single replica say stop-first, so the user may rely on one copy.
 	Singleton bool
 }
+
+// NoClients is the evidence that a service has no clients.
+type NoClients int
+
+// The kinds of evidence.
+const (
+	MayHaveClients NoClients = iota
+	NoListener
+	NoDependent // nor does it publish or expose a port; it may listen only for metrics
+)
 
 // Hold is something that two tasks cannot safely have at the same time.
 type Hold struct {
@@ -114,10 +126,39 @@ func Describe(spec Spec, seen Seen) Description {
 	}
 	d.Order, d.Recovers = d.orderOf(spec), facts.Filled(spec.Labels).Has(facts.Recovery)
 	if d.Order == PresetStartFirst && d.Single && seen.NoListener {
-		d.Order, d.NoClients = StopFirst, true
+		d.Order, d.NoClients = StopFirst, NoListener
 	}
+	d.Offered = spec.Publishes
 	d.Singleton = d.Single && d.Order == StopFirst && spec.UpdateSettings
 	d.Members = d.hasMembers(spec)
+	return d
+}
+
+// DescribeStarted is Describe for the time after the start of the next task, which claims the Scratch of its replica.
+// These volumes have no name yet.
+func DescribeStarted(spec Spec, seen Seen) Description {
+	d := Describe(spec, seen)
+	if !d.Keeps || d.Lifetime.IsJob() {
+		return d
+	}
+	unnamed := replica.Volumes{}
+	maps.Copy(unnamed, seen.Unnamed)
+	for _, target := range d.Scratch {
+		unnamed[target] = ""
+	}
+	seen.Unnamed = unnamed
+	return Describe(spec, seen)
+}
+
+// NeedsDependent reports whether the tasks of a single replica overlap only if another service depends on it. Describe
+// assumes that one does, because it does not see the others.
+func (d Description) NeedsDependent() bool {
+	return d.Order == PresetStartFirst && d.Single && !d.Offered
+}
+
+// WithoutDependent returns the description of a service that needs a dependent, and has none.
+func (d Description) WithoutDependent() Description {
+	d.Order, d.NoClients, d.Singleton = StopFirst, NoDependent, true
 	return d
 }
 

@@ -81,7 +81,7 @@ func TestString(t *testing.T) {
 		},
 		{
 			spec: Spec{StartFirst: new(true), Labels: filled(facts.UpdateOrder.String())}, seen: Seen{Unnamed: replica.Volumes{"/db": "0123"}},
-			want: "updates interrupt it, because it has written to the unnamed volume at /db; it stays on the node with the unnamed volume at /db",
+			want: "updates interrupt it, because it keeps the unnamed volume at /db; it stays on the node with the unnamed volume at /db",
 		},
 		{
 			spec: Spec{StartFirst: new(true), Several: true, Mounts: volume("up", "", ""), Labels: map[string]string{volumeapi.LabelShared: "true"}},

@@ -7,7 +7,6 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/model/condition"
 	"satld/internal/model/depends"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/replica"
@@ -17,6 +16,7 @@ import (
 	"satld/orchestrator/internal/specs"
 	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
+	"satld/swarmspec"
 )
 
 // This file has all that decides whether two tasks may run at the same time, and whether they have room for that.
@@ -74,7 +74,7 @@ func mustStopFirst(t *Task) bool {
 	if replica.Of(t.Task) == "" && s.Replicas != 1 {
 		return false // nothing does, and large services are spared the work
 	}
-	overruled := s.Updates.StartFirst && condition.Describe(&s.Service.Spec, t.Task).Order == traits.StopFirst
+	overruled := s.Updates.StartFirst && swarmspec.Describe(s.Tx, &s.Service.Spec, t.Task).Order == traits.StopFirst
 	return overruled || traits.OfTask(t.Task).MustStopFirst()
 }
 

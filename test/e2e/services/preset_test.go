@@ -3,6 +3,7 @@
 package services
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -60,19 +61,57 @@ func TestPresetOverlapsNoBot(t *testing.T) {
 	awaitFinding()
 	old := d.ContainersBySlot("bot", 1)[1]
 	d.ExpectSatl(0, "", "service update -q --no-resolve-image --force --update-monitor 1s bot")
-	timeOf := func(id, field string) time.Time {
-		at, err := time.Parse(time.RFC3339Nano, strings.TrimSpace(d.Docker("inspect", "-f", "{{.State."+field+"}}", id)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return at
-	}
-	ended, started := timeOf(old, "FinishedAt"), timeOf(d.ContainersBySlot("bot", 1)[1], "StartedAt")
-	if ended.IsZero() || started.Before(ended) {
-		t.Errorf("the new task has started at %v, and the old one ended at %v", started, ended)
+	if overlapped(d, old, d.ContainersBySlot("bot", 1)[1]) {
+		t.Error("two bots have run at once")
 	}
 
 	awaitFinding()
 	d.ExpectSatl(0, "", "service update -d --no-resolve-image --update-order start-first bot")
 	d.ExpectSatl(0, "updates start the new task first", "status bot")
+}
+
+// overlapped reports whether a container has started before an older one had ended.
+func overlapped(d *harness.Daemon, old, next string) bool {
+	timeOf := func(id, field string) time.Time {
+		at, err := time.Parse(time.RFC3339Nano, strings.TrimSpace(d.Docker("inspect", "-f", "{{.State."+field+"}}", id)))
+		if err != nil {
+			d.T.Fatal(err)
+		}
+		return at
+	}
+	ended := timeOf(old, "FinishedAt")
+	return ended.IsZero() || timeOf(next, "StartedAt").Before(ended)
+}
+
+// All of these listen, but the scheduler only for its metrics.
+func TestSingleReplicaOverlapsOnlyForClients(t *testing.T) {
+	harness.Parallel(t)
+	d, file := harness.Loaded(t), t.TempDir()+"/compose.yaml"
+	const project = `
+x-app: &app
+  image: "app:1"
+  entrypoint: [httpd, -f, -p, "9100"]
+  stop_signal: SIGKILL
+  environment: {V: "%d"}
+  deploy: {update_config: {monitor: 100ms}}
+services:
+  scheduler: {<<: *app, depends_on: [backend]}
+  backend: {<<: *app}
+  chosen: {<<: *app, deploy: {update_config: {monitor: 100ms, order: start-first}}}
+`
+	up := func(version int, want string) {
+		harness.WriteFile(t, file, fmt.Sprintf(project, version))
+		d.ExpectSatl(0, want, "compose -p shop -f "+file+" up --preset production --resolve-image never")
+	}
+	up(1, "shop_scheduler: updates interrupt it, because it publishes no port, and no service depends on it")
+	overlaps, old := map[string]bool{"shop_scheduler": false, "shop_backend": true, "shop_chosen": true}, map[string]string{}
+	for name := range overlaps {
+		old[name] = d.ContainersBySlot(name, 1)[1]
+	}
+	up(2, "`services: {scheduler: {deploy: {update_config: {order: start-first}}}}`")
+	for name, want := range overlaps {
+		if got := overlapped(d, old[name], d.ContainersBySlot(name, 1)[1]); got != want {
+			t.Errorf("the tasks of %s have overlapped: %t", name, got)
+		}
+	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"satld/test/e2e/internal/harness"
 )
@@ -23,7 +22,7 @@ const (
 func TestReplicaKeepsItsData(t *testing.T) {
 	s := newShop(t)
 	s.write(fmt.Sprintf(keeper, 1))
-	s.run("up", "Service shop_db: updates start the new task first, but interrupt it once it has written to /data")
+	s.run("up", "Service shop_db: updates interrupt it, because it keeps the unnamed volume at /data")
 	s.exec("db", writeRows)
 	s.crash("db")
 	s.expect("db", readRows, "rows")
@@ -40,7 +39,7 @@ func TestReplicaKeepsItsData(t *testing.T) {
 	}
 
 	s.write(fmt.Sprintf(keeper, 2))
-	s.run("up", "updates interrupt it, because it has written to the unnamed volume at /data")
+	s.run("up", "")
 	for _, command := range []string{"rollback", "restart db", "up --scale db=2", "up", "up -V web"} {
 		s.run(command, "")
 	}
@@ -144,7 +143,7 @@ func TestFailedRenewalKeepsTheData(t *testing.T) {
 	s.expect("db", readRows, "rows")
 }
 
-func TestUnchangedVolumeIsNoData(t *testing.T) {
+func TestUnchangedVolumeFollowsTheImage(t *testing.T) {
 	s := newShop(t)
 	s.write(`services: {web: {<<: *app, image: web, build: ., deploy: *quick, tmpfs: [/assets/cache/tmp]}}`)
 	for _, version := range []string{"1", "2"} {
@@ -153,16 +152,16 @@ func TestUnchangedVolumeIsNoData(t *testing.T) {
 		s.run("up --build", "")
 		s.expect("web", "chown web /assets /assets/version; cat /assets/version", version)
 	}
-	_, home := s.task("web")
-	s.Docker("node", "update", "--availability", "drain", harness.Node(t, home))
-	awaitTaskOn(s.Daemon, "shop_web", harness.Node(t, s.other(home)))
-	s.awaitStatus("web", "updates start the new task first")
-	if n := s.unnamed(); n != 0 {
+	s.exec("web", "echo rows >/assets/upload")
+	harness.WriteFile(t, s.dir+"/version", "3")
+	s.run("up --build", "")
+	s.expect("web", "cat /assets/version /assets/upload", "2rows")
+	if n := s.unnamed(); n != 1 {
 		t.Errorf("%d volumes are kept", n)
 	}
 }
 
-// Redis may write its first file when it is stopped, and by then its successor runs. It listens, or else the preset would stop it first.
+// Redis may write its first file when it is stopped. It listens and has a dependent, or else the preset would stop it first anyway.
 func TestFirstWriteAtTheStopIsKept(t *testing.T) {
 	s := newShop(t)
 	s.write(`services:
@@ -173,14 +172,13 @@ func TestFirstWriteAtTheStopIsKept(t *testing.T) {
     stop_signal: SIGTERM
     command: [sh, -c, "trap 'cat /tmp/memory >/data/dump; exit' TERM; httpd -p 80 && touch /tmp/ready; sleep 1000 & wait"]
     healthcheck: {test: [CMD, test, -e, /tmp/ready], interval: 1s, timeout: 30s}
+  web: {<<: *app, deploy: *quick, depends_on: [db]}
 `)
 	s.run("up", "")
 	s.exec("db", "echo rows >/tmp/memory")
-	s.run("restart", "")
-	s.awaitStatus("db", "unnamed volume at /data")
+	s.ExpectSatl(0, "It may keep data in the unnamed volume at /data", "service update --no-resolve-image --env-add V=2 shop_db")
 	s.expect("db", "cat /data/dump", "rows")
-	harness.Eventually(t, time.Minute, "the successor's own volume has a warning", func() bool {
-		out, _ := s.Satl("volume", "ls")
-		return strings.Contains(out, "two tasks of one replica")
-	})
+	if n := s.unnamed(); n != 1 {
+		t.Errorf("the two tasks have had %d volumes", n)
+	}
 }
