@@ -146,6 +146,9 @@ func (c Client) Complete(spec *swarm.ServiceSpec) {
 	container.Groups = s.GroupAdd
 	container.OomScoreAdj = s.OomScoreAdj
 	c.project.allowEnd(s, spec)
+	if len(s.Expose) > 0 || c.project.hasDependent(s.Name) {
+		facts.MarkHasClients(spec)
+	}
 	allowStart(spec, c.deployed[spec.Name])
 	keepPresetTimes(spec, c.deployed[spec.Name])
 	facts.StateOneByOne(spec, isOneByOne(s.Deploy))

@@ -76,6 +76,11 @@ func (p *Project) awaited(name string, condition depends.Condition) (all []depen
 	return all
 }
 
+// hasDependent reports whether a service of any profile depends on the one with a name.
+func (p *Project) hasDependent(name string) bool {
+	return len(p.awaited(name, depends.Started)) > 0 || len(p.awaited(name, depends.Healthy)) > 0
+}
+
 // prepareOrder removes dependencies on services that will not run, and lets services end that others wait for.
 func (p *Project) prepareOrder() {
 	for _, s := range p.model.Services {

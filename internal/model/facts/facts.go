@@ -46,6 +46,8 @@ type Record struct {
 	DockerTimes bool
 	// OneByOne means that the user has set a parallelism of 1 for updates or rollbacks. That is also the value of an unset one.
 	OneByOne bool
+	// HasClients means that its Compose file gives it the key expose, or a dependent service, which a deploy may write after it.
+	HasClients bool
 	// Stopped means that it is scaled to 0, or that `satl compose stop` has stopped it in another way.
 	Stopped bool
 	// Kept is how many replicas it had before `satl compose stop`, which keeps their containers. A global service has 1.
@@ -67,6 +69,7 @@ func OfRequest(spec *swarm.ServiceSpec) Record {
 		MayComplete: requestedPolicy(spec.TaskTemplate.RestartPolicy).mayComplete(spec.Labels),
 		DockerTimes: DockerTimes(spec.Labels),
 		OneByOne:    OneByOne(spec.Labels),
+		HasClients:  HasClients(spec.Labels),
 		Stopped:     requestStopped(spec),
 		Kept:        requestKept(spec),
 		Filled:      Filled(spec.Labels),
@@ -158,6 +161,9 @@ func (r Record) putLabels(spec *swarm.ServiceSpec) {
 	}
 	if r.OneByOne {
 		items = append(items, itemOneByOne)
+	}
+	if r.HasClients {
+		items = append(items, itemHasClients)
 	}
 	if r.Kept > 0 {
 		items = append(items, prefixKept+strconv.FormatUint(r.Kept, 10))

@@ -128,7 +128,7 @@ func Describe(spec Spec, seen Seen) Description {
 	if d.Order == PresetStartFirst && d.Single && seen.NoListener {
 		d.Order, d.NoClients = StopFirst, NoListener
 	}
-	d.Offered = spec.Publishes
+	d.Offered = spec.Publishes || facts.HasClients(spec.Labels)
 	d.Singleton = d.Single && d.Order == StopFirst && spec.UpdateSettings
 	d.Members = d.hasMembers(spec)
 	return d

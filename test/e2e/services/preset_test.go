@@ -97,6 +97,7 @@ x-app: &app
 services:
   scheduler: {<<: *app, depends_on: [backend]}
   backend: {<<: *app}
+  exposed: {<<: *app, expose: ["9100"]}
   chosen: {<<: *app, deploy: {update_config: {monitor: 100ms, order: start-first}}}
 `
 	up := func(version int, want string) {
@@ -104,7 +105,7 @@ services:
 		d.ExpectSatl(0, want, "compose -p shop -f "+file+" up --preset production --resolve-image never")
 	}
 	up(1, "shop_scheduler: updates interrupt it, because it publishes no port, and no service depends on it")
-	overlaps, old := map[string]bool{"shop_scheduler": false, "shop_backend": true, "shop_chosen": true}, map[string]string{}
+	overlaps, old := map[string]bool{"shop_scheduler": false, "shop_backend": true, "shop_exposed": true, "shop_chosen": true}, map[string]string{}
 	for name := range overlaps {
 		old[name] = d.ContainersBySlot(name, 1)[1]
 	}

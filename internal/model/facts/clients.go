@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package facts
+
+import (
+	"strings"
+
+	"github.com/docker/docker/api/types/swarm"
+)
+
+// itemHasClients is an item of Label.
+const itemHasClients = "has-clients"
+
+// HasClients returns Record.HasClients from the labels of a service.
+func HasClients(labels map[string]string) bool { return lists(labels[Label], itemHasClients) }
+
+// MarkHasClients adds Record.HasClients to a spec.
+func MarkHasClients(spec *swarm.ServiceSpec) {
+	if !HasClients(spec.Labels) {
+		putLabel(spec, Label, strings.TrimPrefix(spec.Labels[Label]+","+itemHasClients, ","))
+	}
+}
