@@ -208,3 +208,32 @@ func TestReleaseOfWorker(t *testing.T) {
 		}
 	}
 }
+
+// The restart policy accepts exit code 0, but clients do not.
+func TestServerThatCompletesFailsItsUpdate(t *testing.T) {
+	onFailure := func(spec *api.ServiceSpec) { spec.Task.Restart.Condition = api.RestartOnFailure }
+	probed := func(spec *api.ServiceSpec) {
+		spec.Task.GetContainer().Healthcheck = &api.HealthConfig{Test: []string{"CMD", "true"}}
+	}
+	worker := runsWith(condition.Condition{NoListener: true})
+	for name, c := range map[string]struct {
+		spec api.ServiceSpec
+		old  func(*api.Task) script
+		want api.UpdateStatus_UpdateState
+	}{
+		"port":                {specWith(1, onFailure, withPublishedPort), accepting, api.UpdateStatus_PAUSED},
+		"probe":               {specWith(1, onFailure, probed), accepting, api.UpdateStatus_PAUSED},
+		"port, preset":        {presetSpec(1, onFailure, withPublishedPort), accepting, updateRollsBack},
+		"listener, preset":    {presetSpec(1, onFailure), accepting, updateRollsBack},
+		"long import":         {simSpec(1, onFailure), accepting, updateCompletes},
+		"long import, preset": {presetSpec(1, onFailure), worker, updateCompletes},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 1, func(s *sim) {
+				s.establish(c.spec, byImage(map[string]func(*api.Task) script{"v1": c.old, "v2": completesAfter(time.Second)}))
+				s.image("v2")
+				s.expectEnd(time.Minute, c.want)
+			})
+		})
+	}
+}

@@ -13,7 +13,6 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/model/advisory"
 	"satld/internal/model/condition"
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
@@ -147,8 +146,8 @@ func (s *sim) step(t *api.Task) time.Duration {
 			due = due.Add(b.script.stop)
 		}
 		status.State, status.Message = api.TaskStateShutdown, "shutdown"
-		if last := condition.Of(t).Advisory; last.Finding != advisory.Unwatched {
-			condition.Condition{Stop: condition.Ended, Advisory: last}.Put(status)
+		if last := condition.Of(t); t.Status.State == api.TaskStateRunning {
+			condition.Condition{Stop: condition.Ended, Advisory: last.Advisory, NoListener: last.NoListener}.Put(status)
 		}
 	case t.Status.State < api.TaskStatePreparing:
 		due = now

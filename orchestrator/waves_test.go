@@ -135,14 +135,34 @@ func TestFailureInAWaveRollsBack(t *testing.T) {
 	})
 }
 
-func TestRollbackNeedsNoWindow(t *testing.T) {
+func TestRollbackNeedsAShortWindow(t *testing.T) {
 	simulate(t, 2, func(s *sim) {
 		s.establish(presetSpec(6, inWaves), accepting)
 		s.image("v2")
 		s.measureRollout(updateCompletes)
 		s.rollback()
-		if took, most := s.measureRollout(updateRollsBack); took > 6*time.Second || most > 8 {
+		if took, most := s.measureRollout(updateRollsBack); took < 5*time.Second || took > 12*time.Second || most > 8 {
 			t.Errorf("it took %v with up to %d tasks", took, most)
+		}
+	})
+}
+
+func TestRollbackToAReleaseThatNoLongerWorks(t *testing.T) {
+	simulate(t, 2, func(s *sim) {
+		s.establish(presetSpec(4, inWaves), accepting)
+		s.image("v2")
+		s.measureRollout(updateCompletes)
+		s.setScript(func(t *api.Task) script {
+			dies := accepting(t)
+			dies.lives, dies.err = 3*time.Second, "task: non-zero exit (1)"
+			return dies
+		})
+		working := ids(s.servingOf("v2"))
+		s.rollback()
+		s.expectEnd(10*time.Second, api.UpdateStatus_ROLLBACK_PAUSED)
+		time.Sleep(time.Minute)
+		if !slices.Equal(ids(s.servingOf("v2")), working) {
+			t.Errorf("working tasks were stopped:\n%s", s.dump())
 		}
 	})
 }
@@ -153,7 +173,7 @@ func TestRollbackDoesNotWaitForTheStopsOfItsUpdate(t *testing.T) {
 		s.image("v2")
 		s.measureRollout(updateCompletes)
 		s.rollback()
-		if took, _ := s.measureRollout(updateRollsBack); took > 2*time.Second {
+		if took, _ := s.measureRollout(updateRollsBack); took > 7*time.Second { // with its window
 			t.Errorf("it took %v", took)
 		}
 	})
@@ -165,11 +185,11 @@ func TestColdTasksSlowARollbackDown(t *testing.T) {
 		s.image("v2")
 		s.measureRollout(updateCompletes)
 		s.rollback()
-		s.await(time.Minute, "the first wave serves", func() bool { return s.images("v1") == 2 && s.images("v2") == 6 })
+		s.await(time.Minute, "the first task serves", func() bool { return len(s.servingOf("v1")) == 1 })
 		cold := s.servingOf("v1")[0]
 		s.reportCondition(cold, condition.Condition{Struggled: true})
 		time.Sleep(presetWindow - time.Second)
-		if s.images("v2") != 6 || taskstate.Of(s.servingOf("v1")[0]).Rollout.Replaces == "" {
+		if s.images("v2") != 8 || taskstate.Of(s.servingOf("v1")[0]).Rollout.Replaces == "" {
 			t.Errorf("the waves go on, or its node no longer watches the task:\n%s", s.dump())
 		}
 		s.measureRollout(updateRollsBack)

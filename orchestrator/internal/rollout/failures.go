@@ -208,14 +208,11 @@ func wasMeantToEnd(s *snapshot.Snapshot, t *snapshot.Task) bool {
 		return false
 	}
 	publishes := t.Endpoint != nil && len(t.Endpoint.Ports) > 0
-	switch task.End(t.Task) {
-	case taskstate.Completed:
-		return !endsServer(s, t)
-	case taskstate.NeverRestarted:
-		// One with a port was meant to keep serving, unless it is a job.
-		return !publishes || traits.TaskLifetime(t.Task).IsJob()
+	if task.End(t.Task) == taskstate.NoEnd {
+		return !publishes && s.HasPreset() && isWorker(t)
 	}
-	return !publishes && s.HasPreset() && isWorker(t)
+	// One with a port was meant to keep serving, unless it is a job.
+	return traits.TaskLifetime(t.Task).IsJob() || !publishes && !endsServer(s, t)
 }
 
 // isWorker reports whether a task that has exited with 0, and is restarted, does so by design.
@@ -233,15 +230,16 @@ func isWorker(t *snapshot.Task) bool {
 	return len(earlier) > 1
 }
 
-// endsServer reports whether a task that may have completed replaces one that kept running, in an update that is
-// meant to prevent an outage. The new version may fail to stay in the foreground, so its end fails that update.
+// endsServer reports whether a task that has completed replaces one that was meant to keep running. The new version may
+// fail to stay in the foreground, so its end fails the update.
 func endsServer(s *snapshot.Snapshot, t *snapshot.Task) bool {
-	guarded := s.Rollout.Config.Action == api.UpdateConfig_ROLLBACK || s.Rollout.Overlaps
-	if !guarded || !facts.TaskMayComplete(t.Task) {
-		return false
-	}
 	old := slices.Concat(t.Slot.Live, t.Slot.Tasks).First((*snapshot.Task).HasOlderSpec)
 	if old == nil {
+		return false
+	}
+	// Without a key restart, having kept running is enough in an update that is meant to prevent an outage.
+	guarded := s.Rollout.Config.Action == api.UpdateConfig_ROLLBACK || s.Rollout.Overlaps
+	if !old.WasServer() && (!guarded || !facts.TaskMayComplete(t.Task)) {
 		return false
 	}
 	justFailed := !task.FailingSince(old.Task).IsZero() && task.Since(t.Task).Sub(task.StartedAt(old.Task)) < task.StableAfter

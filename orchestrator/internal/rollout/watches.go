@@ -22,10 +22,10 @@ func Watches(s *snapshot.Snapshot) map[string]Watch {
 		}
 		proven, until := replacing(s, p).Proven(s)
 		if !proven && p.New.Sound() && condition.Of(p.New.Task).Unconfirmed {
-			until = task.Since(p.New.Task).Add(s.Rollout.Config.Window) // this time counts once its next probe passes
+			until = task.Since(p.New.Task).Add(s.Window()) // this time counts once its next probe passes
 		}
 		if until.After(s.Now) {
-			all[p.New.ID] = Watch{Since: until.Add(-s.Rollout.Config.Window), Until: until}
+			all[p.New.ID] = Watch{Since: until.Add(-s.Window()), Until: until}
 		}
 	}
 	return all

@@ -10,6 +10,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/model/condition"
+	"satld/internal/model/preset"
 	"satld/internal/model/restart"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/traits"
@@ -185,6 +186,15 @@ func hasNoClients(t *Task) bool {
 	}
 	publishes := t.Endpoint != nil && len(t.Endpoint.Ports) > 0
 	return !t.s.HasPreset() && !publishes && !task.RestartsCompleted(t.Task)
+}
+
+// WasServer reports whether a task has passed a probe, or is known to have listened.
+func (t *Task) WasServer() bool {
+	if !mayHaveRun(t) || !task.Served(t.Task) {
+		return false
+	}
+	isWatched := preset.In(t.ServiceAnnotations.Labels) && !traits.OfTask(t.Task).Has(traits.HostNetwork) // by its node
+	return isProbed(t) || isWatched && !hasNoClients(t)
 }
 
 // ranToItsEnd reports whether a task has exited with 0, and is not restarted.

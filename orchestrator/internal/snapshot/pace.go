@@ -4,12 +4,14 @@ package snapshot
 
 import (
 	"slices"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/condition"
 	"satld/internal/model/facts"
 	"satld/internal/model/revision"
+	"satld/internal/model/rolloutstate"
 )
 
 // This file decides which new tasks need a window. With the preset, a rollout proves its release, and not each replica.
@@ -17,21 +19,36 @@ import (
 // For example, six replicas are updated. The first new task serves for the whole window. The other five are then proven
 // as soon as they accept clients. If the first one was overloaded while it warmed up, each of them gets the window too.
 
+// recheckWindow is the window of a release that has completed before. It may no longer work, as after a migration,
+// but meanwhile the release that the user wants to be rid of keeps serving.
+const recheckWindow = 5 * time.Second
+
 func (s *Snapshot) findInWaves() bool {
-	if !s.ProvesOnce() {
+	if !s.ProvesOnce() || s.isTroubled() {
 		return false
 	}
-	proven := false
-	for _, p := range s.Progress() {
-		if p.New == nil || p.New.State.Rollout.ID != s.Rollout.ID {
-			continue
-		}
-		if p.New.isTroubled() {
-			return false
-		}
-		proven = proven || p.New.State.Rollout.Proven() && p.New.Serves()
+	proven := slices.ContainsFunc(s.Progress(), func(p *Progress) bool {
+		return s.began(p) && p.New.State.Rollout.Proven() && p.New.Serves()
+	})
+	// The tasks that an automatic rollback stops are not worth keeping.
+	return proven || s.Rollout.Trigger == rolloutstate.Automatic && s.returnsToCompleted()
+}
+
+// Window returns how long a new task must serve, unless it follows a proof.
+func (s *Snapshot) Window() time.Duration {
+	if s.Rollout.IsRollback() && s.ProvesOnce() && !s.isTroubled() && s.returnsToCompleted() {
+		return min(s.Rollout.Config.Window, recheckWindow)
 	}
-	return proven || s.Rollout.IsRollback() && s.returnsToCompleted()
+	return s.Rollout.Config.Window
+}
+
+// began reports whether this rollout has created the new task of a slot.
+func (s *Snapshot) began(p *Progress) bool {
+	return p.New != nil && p.New.State.Rollout.ID == s.Rollout.ID
+}
+
+func (s *Snapshot) isTroubled() bool {
+	return slices.ContainsFunc(s.Progress(), func(p *Progress) bool { return s.began(p) && p.New.isTroubled() })
 }
 
 // ProvesOnce reports whether the preset has chosen the rollout's window, and tasks are replaced without a gap.

@@ -11,6 +11,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/restart"
+	"satld/internal/model/rolloutstate"
 	"satld/internal/util/loop"
 	"satld/orchestrator/internal/task"
 )
@@ -148,7 +149,7 @@ func Explained(t *Task) bool { return t.Reported == Ended || t.State.Rollout.Fai
 // has never passed cannot: it follows the loss of a node, which may be the cause.
 func StaysWatched(t *Task) bool {
 	own, r := &t.State.Rollout, &t.s.Rollout
-	if !r.Updating() || own.ID != r.ID || !own.Proven() {
+	if !r.Active() || r.Trigger == rolloutstate.Automatic || own.ID != r.ID || !own.Proven() {
 		return false
 	}
 	return task.Served(t.Task) && t.s.HasPreset() && !t.Excused()
