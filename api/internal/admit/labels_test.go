@@ -79,7 +79,7 @@ func TestAdmitRebalance(t *testing.T) {
 		{`{"Type":"volume","Source":"data","Target":"/x","VolumeOptions":{"Labels":{"satl.volume.placement":"any"}}}`, ""},
 		{`{"Type":"volume","Source":"data","Target":"/x","VolumeOptions":{"Labels":{"satl.volume.placement":"node"}}}`, "label satl.rebalance cannot be used with volume data"},
 		{`{"Type":"volume","Target":"/x","VolumeOptions":{"Labels":{"satl.volume.placement":"node"}}}`, "label satl.volume.placement must be any"},
-		{`{"Type":"volume","Source":"data","Target":"/x","VolumeOptions":{"DriverConfig":{"Name":"rexray"}}}`, `volume driver "rexray" is not supported`},
+		{`{"Type":"volume","Target":"/x","VolumeOptions":{"DriverConfig":{"Name":"rexray"}}}`, `volume driver "rexray" is not supported`},
 		{`{"Type":"volume","Source":"data","Target":"/x","VolumeOptions":{"DriverConfig":{"Options":{"type":"nfs","device":":/x","o":"addr=10.0.0.1"}}}}`, ""},
 		{`{"Type":"volume","Target":"/x"}`, ""},
 	} {
