@@ -25,6 +25,9 @@ var usualRanges = []netip.Prefix{netip.MustParsePrefix("10.88.0.0/16"), network.
 // that, because our anchor passes them. It reads the rules: a trial packet could not tell a closed port
 // from one that is open to some hosts.
 func (r *Redirector) blockedPorts(ctx context.Context) (ports []redirect.Key, problem string, _ error) {
+	if !strings.Contains(r.main.listing, "block") { // this spares most hosts the search, which changes wait for
+		return nil, "", nil
+	}
 	paths := newClientPaths(contents{r.written.rules, r.host})
 	var first firewall.PFBlock
 	for i := range r.written.rules.Pools {

@@ -11,7 +11,7 @@ import (
 
 // bindBatch is how many new UDP ports of one container are bound at a time. Thousands take
 // seconds, and the changes of all other services wait for Apply.
-const bindBatch = 256
+const bindBatch = 64
 
 // postpone leaves to Run those pools that exceed bindBatch for their container. All are for UDP
 // and have just got their first endpoint, so no client is served there yet. The caller holds the lock.

@@ -20,7 +20,6 @@ const mostTaken = 32
 // A port stays among them for as long as that lasts, because a service without tasks has no pool.
 func (f *Forwarder) Taken() (ports []string) {
 	f.mu.Lock()
-	defer f.mu.Unlock()
 	own, refused := make(map[uint16][]redirect.Key), make(map[uint16][]redirect.Key)
 	for at := range f.sockets {
 		own[at.Port()] = append(own[at.Port()], at.key())
@@ -30,22 +29,45 @@ func (f *Forwarder) Taken() (ports []string) {
 			refused[at.Port()] = append(refused[at.Port()], at.key())
 		}
 	}
+	candidates := slices.Concat(f.taken, f.published)
+	f.mu.Unlock()
 	var taken []redirect.Key
-	for _, k := range slices.Concat(f.taken, f.published) {
+	for _, k := range candidates {
 		if len(taken) == mostTaken || slices.Contains(taken, k) {
 			continue
 		}
-		holds := slices.ContainsFunc(own[k.Published], func(held redirect.Key) bool {
-			// FreeBSD lets a socket on all addresses be bound beside those on single ones.
-			return held.Overlaps(k) && (runtime.GOOS != "freebsd" || held.AnyHost() || !k.AnyHost())
-		})
-		if slices.ContainsFunc(refused[k.Published], k.Overlaps) || !holds && inUse(k) {
+		holds := slices.ContainsFunc(own[k.Published], func(held redirect.Key) bool { return excludes(held, k) })
+		if slices.ContainsFunc(refused[k.Published], k.Overlaps) || !holds && f.othersUse(k) {
 			taken, ports = append(taken, k), append(ports, k.String())
 		}
 	}
+	f.mu.Lock()
 	f.taken = taken
+	f.mu.Unlock()
 	slices.Sort(ports)
 	return slices.Compact(ports)
+}
+
+// excludes reports whether a socket keeps a port from being bound. FreeBSD lets one on all addresses be bound beside
+// those on single ones.
+func excludes(held, k redirect.Key) bool {
+	return held.Overlaps(k) && (runtime.GOOS != "freebsd" || held.AnyHost() || !k.AnyHost())
+}
+
+// othersUse reports whether another process has a port. Its trial must not meet a bind of ours, so it takes the lock. It
+// does so for one port at a time, because the changes of all services would wait for thousands of trials.
+func (f *Forwarder) othersUse(k redirect.Key) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !inUse(k) {
+		return false
+	}
+	for at := range f.sockets {
+		if excludes(at.key(), k) {
+			return false // it has just been bound
+		}
+	}
+	return true
 }
 
 // inUse reports whether a port of IPv4 cannot be bound. It does not listen, so it takes no connection.
