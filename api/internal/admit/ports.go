@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"syscall"
+	"time"
 
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
@@ -18,6 +19,10 @@ import (
 	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
+
+// portTrialsLimit bounds the search for ports that are in use. It binds each one, and for a long range on a slow
+// host that would use up the time of the request.
+const portTrialsLimit = 3 * time.Second
 
 // admitPorts checks the published ports of a service. The leader refuses ports that
 // another service in the cluster publishes.
@@ -87,7 +92,12 @@ func (k *Checker) portWarnings(spec *api.ServiceSpec, current *api.Service) (war
 			tasks.add(c.Name, c.Ports)
 		}
 	}
-	for _, published := range spec.Endpoint.Ports {
+	begun := time.Now()
+	for i, published := range spec.Endpoint.Ports {
+		if time.Since(begun) > portTrialsLimit {
+			return append(warnings, fmt.Sprintf("node %s is too busy to check whether its processes use %d more ports of service %s; `satl status %[3]s` will show those that are in use",
+				k.NodeName, len(spec.Endpoint.Ports)-i, spec.Annotations.Name))
+		}
 		for _, p := range swarmspec.SetProxyProtocol(swarmspec.Ports(published), spec.Annotations.Labels) {
 			// satld itself may listen for a task whose service has just given the port up.
 			if p.Published == 0 || had.find(p) != "" || tasks.find(p) != "" {
