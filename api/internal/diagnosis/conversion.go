@@ -3,7 +3,6 @@
 package diagnosis
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 
@@ -42,5 +41,5 @@ func (in Input) restoreSteps(back string) (steps []string) {
 		volume, name, _ := strings.Cut(snapshot, "@")
 		steps = append(steps, command("volume", "rollback", volume, name))
 	}
-	return append(steps, back, command("service", "scale", fmt.Sprintf("%s=%d", in.name(), mode.Replicas)))
+	return append(steps, back, command("service", "scale", in.name()+"="+strconv.FormatUint(mode.Replicas, 10)))
 }
