@@ -150,12 +150,25 @@ func (a *Agent) watch(t *task, current *api.Task) (changed <-chan struct{}, due 
 				return next, time.After(failureDelay - time.Since(t.condemned))
 			}
 			status.Err, changed = text, next
+			a.renewProcess(t, &status)
 		}
 	} else {
 		status.AppliedBy = ""
 	}
 	a.report(t, status)
 	return changed, nil
+}
+
+// renewProcess gives the status of a running task its present process. A container can start again during one call of its controller.
+func (a *Agent) renewProcess(t *task, status *api.TaskStatus) {
+	container, ok := t.controller.(exec.ContainerStatuser)
+	if !ok || status.State != api.TaskStateRunning {
+		return
+	}
+	now, err := container.ContainerStatus(a.ctx)
+	if err == nil && now != nil && now.PID != 0 { // otherwise the status of the last call stays
+		status.RuntimeStatus = &api.TaskStatus_Container{Container: now}
+	}
 }
 
 // report sends a status if it says something new. A final one is never replaced.

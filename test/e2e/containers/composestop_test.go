@@ -71,6 +71,9 @@ func TestComposeStopKeepsContainers(t *testing.T) {
 	p.prints("run-1-of-1 run-1-of-1", "logs --no-log-prefix web")
 	p.expect(0, "", "start")
 	expectRuns("2")
+	if pid := p.Running("shop_db")[0].Status.ContainerStatus.PID; pid == 0 || !harness.ProcessAlive(pid) {
+		t.Errorf("the task has the PID %d", pid)
+	}
 
 	p.expect(0, "", "kill")
 	p.Kill()
