@@ -87,12 +87,12 @@ func (p *Plan) pinImages(ctx context.Context, stack Stack) error {
 }
 
 // useOf returns how a service of the stack uses the name of its image.
-func (stack Stack) useOf(s *Service, name string) *use {
-	u := &use{task: &s.declared.TaskTemplate, before: s.Before, policy: stack.Pull[s.Key()], key: s.Key()}
-	u.declared = traits.OfRequest(&s.declared)
-	u.runsOnce = s.OneOff || u.declared.Lifetime.IsJob()
-	returns := s.Before == nil && stack.Compose // after `compose down`, the node's tag has its image: see KeepImage
-	u.mayKeep = (returns || usesImage(s.Before, name)) && !u.policy.isSet() && !stack.FollowTags
+func (s Stack) useOf(svc *Service, name string) *use {
+	u := &use{task: &svc.declared.TaskTemplate, before: svc.Before, policy: s.Pull[svc.Key()], key: svc.Key()}
+	u.declared = traits.OfRequest(&svc.declared)
+	u.runsOnce = svc.OneOff || u.declared.Lifetime.IsJob()
+	returns := svc.Before == nil && s.Compose // after `compose down`, the node'svc tag has its image: see KeepImage
+	u.mayKeep = (returns || usesImage(svc.Before, name)) && !u.policy.isSet() && !s.FollowTags
 	return u
 }
 

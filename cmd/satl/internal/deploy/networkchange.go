@@ -49,7 +49,7 @@ func (p *Plan) checkOwnNetwork(key string, have network.Summary, wanted network.
 func checkSharedNetwork(key string, have network.Summary, wanted network.CreateOptions) error {
 	lacks := func(path, what string) error {
 		return fmt.Errorf("networks.%s.%s: network %s is not %s, and this project has not created it\n"+
-			"Use a network that is %[4]s, or remove that setting from the file.", key, path, have.Name, what)
+			"Use a network that is %[4]s, or remove that setting from the file", key, path, have.Name, what)
 	}
 	if wanted.Internal && !have.Internal {
 		return lacks("internal", "internal")
