@@ -91,7 +91,7 @@ func (s Stack) useOf(svc *Service, name string) *use {
 	u := &use{task: &svc.declared.TaskTemplate, before: svc.Before, policy: s.Pull[svc.Key()], key: svc.Key()}
 	u.declared = traits.OfRequest(&svc.declared)
 	u.runsOnce = svc.OneOff || u.declared.Lifetime.IsJob()
-	returns := svc.Before == nil && s.Compose // after `compose down`, the node'svc tag has its image: see KeepImage
+	returns := svc.Before == nil && s.Compose // after `compose down`, the node's tag has its image: see KeepImage
 	u.mayKeep = (returns || usesImage(svc.Before, name)) && !u.policy.isSet() && !s.FollowTags
 	return u
 }
