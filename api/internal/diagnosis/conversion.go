@@ -21,7 +21,7 @@ func (in Input) adviseAfterConversion(p *satl.Problem) {
 	if in.conversion.Revision != 0 {
 		back = command("service", "rollback", "--to", strconv.FormatUint(in.conversion.Revision, 10), in.name())
 	}
-	advice := "The update was not rolled back, because the new version may have changed its data. " +
+	advice := "satld has not gone back to the old version, because the new one may have changed its data. " +
 		"Either deploy a version that works, or, if the old version can read that data, run " + back + "."
 	if steps := in.restoreSteps(back); len(steps) > 0 {
 		advice += " To go back to the data from just before the update too, which discards all later writes, run these in turn: " + strings.Join(steps, ", ") + "."

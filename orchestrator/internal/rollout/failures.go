@@ -152,7 +152,7 @@ func giveUp(s *snapshot.Snapshot, last *snapshot.Task) intent.Write {
 	case firstCrashWithData(s, last): // its restart policy allows no second attempt
 		return pause(why + "; one crash rolls back no service with data")
 	case s.Conversion(&service.PreviousSpec.Task) != nil:
-		return pause(why + "; it was not rolled back, because the new version may have changed its data")
+		return pause(why + "; the old version stays stopped, because the new one may have changed its data")
 	}
 	service.Spec, service.SpecVersion = *service.PreviousSpec, service.PreviousSpecVersion
 	service.PreviousSpec, service.PreviousSpecVersion = nil, nil

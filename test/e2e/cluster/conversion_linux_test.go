@@ -58,7 +58,7 @@ services:
 	up("touch /data/pid; rm /data/pid; exit 1", 1, "rolled back")
 	awaitNoSnapshot()
 
-	up("echo format 2 >/data/rows; exit 1", 1, "The update was not rolled back")
+	up("echo format 2 >/data/rows; exit 1", 1, "satld has not gone back to the old version")
 	if got := rows(); got != "format 2" {
 		t.Fatalf("the data has %q", got)
 	}
