@@ -33,7 +33,8 @@ func TestHealthLabelOfImage(t *testing.T) {
 	d.ExpectSatl(0, "", "service update --image media:1 media")
 
 	d.ExpectSatl(1, "keeps crashing", "service update --image media:2 media")
-	d.AwaitUpdate(3*time.Minute, "media", "rollback_completed")
+	d.AwaitUpdate(3*time.Minute, "media", "paused") // the task still runs, and may write to its volume
+	d.ExpectSatl(0, "", "service rollback media")
 
 	id := d.OnlyContainer("media").ID
 	d.Docker("exec", id, "touch", "/tmp/crash")

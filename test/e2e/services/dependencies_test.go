@@ -30,7 +30,7 @@ const behindSchema = `
     labels: {satl.health.http: /health, satl.health.port: "80"}
     depends_on: [migrate]
     deploy:
-      labels: {satl.preset: production}
+      labels: {satl.preset: production, satl.bind.placement: any} # its notes are no data
       restart_policy: {delay: 500ms, max_attempts: 2}
       update_config: {monitor: 1s}
       rollback_config: {monitor: 1s}
