@@ -45,7 +45,7 @@ require (
 	github.com/mattn/go-runewidth v0.0.34
 	github.com/mattn/go-shellwords v1.0.18
 	github.com/miekg/dns v1.1.74
-	github.com/moby/buildkit v0.35.1
+	github.com/moby/buildkit v0.35.2
 	github.com/moby/docker-image-spec v1.3.1
 	github.com/moby/go-archive v0.2.0
 	github.com/moby/patternmatcher v0.6.1
@@ -71,7 +71,7 @@ require (
 	github.com/sirupsen/logrus v1.10.2
 	github.com/spf13/cobra v1.10.2
 	github.com/spf13/pflag v1.1.0
-	github.com/tonistiigi/fsutil v0.0.0-20261103125000-e075fd9305eb
+	github.com/tonistiigi/fsutil v0.0.0-20261209151937-4358837182c7
 	github.com/tonistiigi/go-archvariant v1.0.0
 	github.com/vbatts/tar-split v0.12.5
 	github.com/vishvananda/netlink v1.3.1
@@ -292,4 +292,5 @@ require (
 replace (
 	github.com/docker/cli => github.com/docker/cli v28.5.2+incompatible
 	github.com/moby/go-archive => github.com/moby/go-archive v0.1.0
+	github.com/tonistiigi/fsutil => github.com/tonistiigi/fsutil v0.0.0-20261103125000-e075fd9305eb // the later one could not be downloaded
 )

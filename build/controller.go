@@ -38,7 +38,7 @@ import (
 
 const (
 	// version is that of the module github.com/moby/buildkit in go.mod.
-	version = "v0.35.1"
+	version = "v0.35.2"
 	// gatewayLabel has the address for "host-gateway" in --add-host, which buildx replaces.
 	gatewayLabel = "org.mobyproject.buildkit.worker.moby.host-gateway-ip"
 )
