@@ -49,7 +49,7 @@ func planAbsence(s *snapshot.Snapshot, t *snapshot.Task) (_ []intent.Intent, nex
 		return nil, time.Time{} // it may still serve
 	}
 	// Its node is back.
-	successors := t.Slot.Live.Only(func(o *snapshot.Task) bool { return alike(o, t) || wouldShareData(o, t) })
+	successors := t.Slot.Live.Only(func(o *snapshot.Task) bool { return alike(o, t) || wouldOverlap(o, t) })
 	started := successors.Best() >= snapshot.Starting
 	if started && t.Reported < successors.Best() {
 		return []intent.Intent{giveUp}, time.Time{}
@@ -82,13 +82,10 @@ func alike(o, t *snapshot.Task) bool {
 	return o.IsCanary() == t.IsCanary() && o.HasOlderSpec() == t.Outdated
 }
 
-// wouldShareData reports whether a task of another spec may start on an absent task's data as soon as it gets the
-// node. That permission cannot be taken back, and the rollout may have to wait before it stops the old task.
-func wouldShareData(o, t *snapshot.Task) bool {
-	released := o.DesiredState == api.TaskStateRunning && o.Status.State < api.TaskStateAssigned
-	follows := o.NodeID == "" && traits.OfTask(t.Task).Pinned() // it learns of a directory only when it is allocated
-	sameData := snapshot.SharesData(o, t) || follows
-	return released && sameData && !t.Overlaps(cause.Update)
+// wouldOverlap reports whether a task of another spec was told to start, although it must not run beside an absent
+// one. That permission cannot be taken back, and the rollout may have to wait before it stops the old task.
+func wouldOverlap(o, t *snapshot.Task) bool {
+	return o.DesiredState == api.TaskStateRunning && !t.Overlaps(cause.Update)
 }
 
 // volumeTakenOver reports whether a later task may have written to a volume that an absent one has open.

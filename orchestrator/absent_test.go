@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/liveness"
+	"satld/internal/model/taskstate"
 )
 
 func slowStart(*api.Task) script { return script{start: time.Minute} }
@@ -113,4 +114,39 @@ func TestUpdateReturnsToANodeThatWasDown(t *testing.T) {
 		s.up(x.NodeID)
 		s.awaitServing("v2", 2)
 	})
+}
+
+func TestReturningTaskDoesNotRunBesideItsUpdate(t *testing.T) {
+	for name, c := range map[string]struct {
+		order              api.UpdateConfig_UpdateOrder
+		next               api.TaskState
+		oldStays, newStays bool
+	}{
+		"about to start":       {api.UpdateConfig_STOP_FIRST, api.TaskStatePreparing, true, false},
+		"not yet serving":      {api.UpdateConfig_STOP_FIRST, api.TaskStateStarting, true, false},
+		"serving":              {api.UpdateConfig_STOP_FIRST, api.TaskStateRunning, false, true},
+		"start-first may stay": {api.UpdateConfig_START_FIRST, api.TaskStateStarting, true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := View{Service: serviceOf(1), Nodes: upNodes("n1", "n2")}
+			v.Service.Spec.Update = &api.UpdateConfig{Order: c.order}
+			old, next := taskAt(1, "n1", api.TaskStateRunning, time.Hour), taskAt(1, "n2", c.next, time.Second)
+			old.Spec, old.SpecVersion = *v.Service.Spec.Task.Copy(), nil
+			taskstate.Update(old, func(state *taskstate.State) { state.Absent = true })
+			v.Service.Spec.Task.ForceUpdate++
+			next.ID, next.Spec, next.DesiredState = "next", v.Service.Spec.Task, api.TaskStateRunning
+			v.Tasks = []*api.Task{old, next}
+
+			changes, _ := planWith(planAbsences, v)
+			if len(changes) != 1 {
+				t.Fatalf("changes: %v, want one", changes)
+			}
+			stays := func(id string) bool {
+				return !slices.ContainsFunc(changes[0].Update, func(o *api.Task) bool { return o.ID == id && toldToStop(o) })
+			}
+			if stays(old.ID) != c.oldStays || stays(next.ID) != c.newStays {
+				t.Errorf("the old task stays: %t, the new one: %t; want %t and %t", stays(old.ID), stays(next.ID), c.oldStays, c.newStays)
+			}
+		})
+	}
 }
