@@ -66,6 +66,9 @@ type Examiner struct {
 func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status, error) {
 	leader, now := x.leader(ctx), time.Now()
 	inputs, nodes := x.read(serviceIDs, now)
+	if leader != "" {
+		x.checkUnheard(ctx, inputs)
+	}
 	if err := x.addEvidence(ctx, inputs); err != nil {
 		return satl.Status{}, err
 	}

@@ -3,12 +3,15 @@
 package cluster
 
 import (
+	"encoding/json"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"satld/api/satl"
 	"satld/test/e2e/internal/harness"
 )
 
@@ -68,6 +71,31 @@ func TestSilentNode(t *testing.T) {
 	if n := len(a.Running("web")); n != 3 {
 		t.Errorf("%d tasks run, want 3", n)
 	}
+}
+
+// A leader that restarts has only the store's word for the tasks of other nodes, and one of these may be gone.
+func TestStatusAfterTheLeaderRestarts(t *testing.T) {
+	harness.RequireTunnels(t)
+	harness.Parallel(t)
+	s := harness.NewSite(t, 3)
+	a := s.Nodes[0]
+	s.Join(1, "worker")
+	s.Join(2, "worker")
+	a.Docker("service", "create", "-q", "--name", "web", "--mode", "global", "--constraint", "node.role==worker", "--stop-grace-period", "1s", "app:1", "/app")
+	a.Kill()
+	s.PowerOff(2)
+	a.Start()
+	harness.Eventually(t, time.Minute, "only the task of the remaining worker serves", func() bool {
+		code, body := a.Call("GET", "/satl/v1/status", nil)
+		var status satl.Status
+		if code != http.StatusOK || json.Unmarshal(body, &status) != nil || !status.Leaderless.IsZero() {
+			return false
+		}
+		if status.Services[0].Serving > 1 {
+			t.Fatalf("the task of the lost node counts as serving: %s", body)
+		}
+		return status.Services[0].Serving == 1
+	})
 }
 
 // With node_health.enabled = false, unhealthy tasks on other nodes get traffic too, and
