@@ -54,7 +54,7 @@ func (s *Service) Judge(list func(upToDate bool) ([]swarm.Task, error)) (err err
 	update := UpdateOf(&s.Seen.Service)
 	state, trigger := update.State, rolloutstate.Parse(string(update.State), update.Message).Trigger
 	mayBeRefused := s.Seen.Service.JobStatus != nil || state == swarm.UpdateStateRollbackCompleted && trigger == rolloutstate.Automatic
-	s.Seen.Tasks, err = list(!mayBeRefused)
+	s.Seen.Tasks, err = list(!mayBeRefused && !s.Seen.emptiedInPause()) // the old tasks must stop too
 	switch {
 	case errdefs.IsConflict(err) && state == swarm.UpdateStateRollbackStarted: // it has just ended
 		return nil

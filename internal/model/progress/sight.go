@@ -113,6 +113,10 @@ func (s Sight) judge() Outcome {
 		return Outcome{Result: satl.ResultFailed, Text: "rolled back"}
 	case restart != swarm.RestartPolicyConditionAny && !s.RolledBack() && Completed(tasks, &desired):
 		return Outcome{Result: satl.ResultCompleted, Text: count(desired, desired)}
+	case s.emptiedInPause() && s.stopsSurplus(0):
+		return Outcome{Result: satl.ResultPending, Text: "stopping its tasks"}
+	case s.emptiedInPause():
+		return Outcome{Result: satl.ResultServing, Text: count(0, 0), Steady: true}
 	case u.State == swarm.UpdateStateRollbackPaused:
 		return Outcome{Result: satl.ResultFailed, Text: "rollback paused"}
 	case u.State == swarm.UpdateStatePaused && PhaseOf(&s.Service) != rolloutstate.AwaitingPromotion:
@@ -159,6 +163,13 @@ func (s Sight) judge() Outcome {
 		return Outcome{Result: satl.ResultServing, Text: count(n, desired), Steady: true}
 	}
 	return progress
+}
+
+// emptiedInPause reports whether a service with a paused rollout is scaled to 0. The pause does not hold that up.
+func (s Sight) emptiedInPause() bool {
+	state, r := UpdateOf(&s.Service).State, s.Service.Spec.Mode.Replicated
+	paused := state == swarm.UpdateStatePaused || state == swarm.UpdateStateRollbackPaused
+	return paused && r != nil && r.Replicas != nil && *r.Replicas == 0
 }
 
 // servingText counts the tasks of all versions that serve, and names how many of the new one run.

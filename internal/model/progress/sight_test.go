@@ -76,6 +76,7 @@ func TestOutcomes(t *testing.T) {
 		s.Tasks = tasks(earlier, "running", "running", "running")
 		s.Tasks[2].DesiredState = "remove"
 	}
+	emptied := func(s *Sight) { scaledDown(s); s.Service.Spec.Mode.Replicated.Replicas = new(uint64) }
 	held := update("paused", reason.CanariesHeld.String())
 	type edits = []func(*Sight)
 	for name, c := range map[string]struct {
@@ -113,6 +114,8 @@ func TestOutcomes(t *testing.T) {
 		"one of its ports is closed":         {edits{refusing(satl.Degraded), func(s *Sight) { s.Diagnosis.Serving = 2 }}, satl.ResultServing},
 		"a migration is restarted":           {edits{migrates, problem(satl.Exits)}, satl.ResultFailed},
 		"paused":                             {edits{update("paused", "update paused due to")}, satl.ResultFailed},
+		"paused, and scaled to 0":            {edits{update("paused", "update paused due to"), emptied}, satl.ResultPending},
+		"paused, and its tasks have stopped": {edits{update("paused", "update paused due to"), emptied, have()}, satl.ResultServing},
 		"healthy canaries":                   {edits{have("running"), held}, satl.ResultHolding},
 		"unhealthy canaries":                 {edits{held, func(s *Sight) { s.Diagnosis.Canaries = &satl.Canaries{Wanted: 1} }}, satl.ResultPending},
 		"rolling back":                       {edits{update("rollback_started", "")}, satl.ResultPending},

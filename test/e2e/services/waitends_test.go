@@ -96,3 +96,15 @@ func TestUpdateThatPassesOnceFails(t *testing.T) {
 		t.Errorf("after the scale-down, these still run: %s", running)
 	}
 }
+
+// An operator may stop a service after a failed update, and then copy its volume.
+func TestScaleToZeroInAPausedUpdate(t *testing.T) {
+	harness.Parallel(t)
+	d := harness.Loaded(t)
+	d.ExpectSatl(0, "", "service create --name web --replicas 2 --stop-grace-period 2s --update-monitor 1s app:1 /app")
+	d.ExpectSatl(1, "paused", "service update --update-failure-action pause --args /missing web")
+	d.ExpectSatl(0, "converged", "service scale web=0")
+	if running := d.Docker("ps", "-q"); running != "" {
+		t.Errorf("containers still run: %s", running)
+	}
+}
