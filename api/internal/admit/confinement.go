@@ -4,12 +4,19 @@ package admit
 
 import (
 	"os"
+	"slices"
 	"strings"
 
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
+
+	"satld/cluster/objects"
 	"satld/executor"
 	"satld/internal/host/platform"
 	"satld/internal/model/taskopts"
 	"satld/internal/util/fault"
+	"satld/jail/seccomp"
+	"satld/orchestrator"
 )
 
 // securityModules says which of Linux's security modules a host enforces.
@@ -50,4 +57,47 @@ func lostConfinement(one taskopts.Options, enforced securityModules) error {
 		}
 	}
 	return nil
+}
+
+// checkLinuxNodes refuses the security options that a manager on FreeBSD would drop, if a task may run on a node
+// with Linux, where they would confine it. It must run before admitOptions.
+func (k *Checker) checkLinuxNodes(spec *swarm.ServiceSpec) error {
+	if platform.OS == "linux" || spec.TaskTemplate.ContainerSpec == nil {
+		return nil
+	}
+	options, _ := taskopts.Of(spec.TaskTemplate.ContainerSpec.Labels) // admitOptions reports the error
+	i := slices.IndexFunc(options.SecurityOpt, confinesOnLinux)
+	if i < 0 {
+		return nil
+	}
+	for _, n := range objects.Nodes(k.Cluster) {
+		if mayRunOnLinux(spec.TaskTemplate.Placement, n) {
+			name, _ := executor.SecurityOption(options.SecurityOpt[i]) // its value may be a whole profile
+			return inStack(spec, under("security_opt", fault.NotSupported("%s would confine the task on node %s, which runs Linux, but a manager on FreeBSD cannot apply it. "+
+				"Deploy through a manager that runs Linux, add the constraint node.platform.os==freebsd, or remove the option", name, objects.HostName(n))))
+		}
+	}
+	return nil
+}
+
+func confinesOnLinux(option string) bool {
+	switch name, value := executor.SecurityOption(option); name {
+	case "no-new-privileges":
+		return value != "false"
+	case "seccomp":
+		return value != seccomp.Unconfined && value != seccomp.Builtin // a task has that profile anyway
+	}
+	return false
+}
+
+// mayRunOnLinux reports whether a node runs Linux, and a placement allows it. That may be nil.
+func mayRunOnLinux(p *swarm.Placement, n *api.Node) bool {
+	if n.Description == nil || n.Description.Platform == nil || n.Description.Platform.OS != "linux" {
+		return false
+	}
+	if p == nil {
+		return true
+	}
+	hasImage := len(p.Platforms) == 0 || slices.ContainsFunc(p.Platforms, func(of swarm.Platform) bool { return of.OS == "" || of.OS == "linux" })
+	return hasImage && orchestrator.Allows(&api.Placement{Constraints: p.Constraints}, n)
 }

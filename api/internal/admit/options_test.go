@@ -7,7 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/host/platform"
 	"satld/internal/model/taskopts"
@@ -66,6 +68,36 @@ func TestOptions(t *testing.T) {
 		if kept != c.kept || ignored != c.ignored || len(result.Warnings) != len(taskopts.Ignored(spec.Labels)) {
 			t.Errorf("%+v: kept %s, ignored %q, warnings %q", c, kept, ignored, result.Warnings)
 		}
+	}
+}
+
+func TestConfinementOnTheLinuxNodesOfAFreeBSDManager(t *testing.T) {
+	defer func(system string) { platform.OS = system }(platform.OS)
+	for name, c := range map[string]struct {
+		manager, worker, option string
+		placement               *swarm.Placement
+		refused                 bool
+	}{
+		"privileges":      {"freebsd", "linux", "no-new-privileges:true", nil, true},
+		"profile":         {"freebsd", "linux", "seccomp={}", &swarm.Placement{Platforms: []swarm.Platform{{OS: "freebsd"}, {OS: "linux"}}}, true},
+		"no confinement":  {"freebsd", "linux", "seccomp=unconfined", nil, false},
+		"only FreeBSD":    {"freebsd", "freebsd", "no-new-privileges", nil, false},
+		"a Linux manager": {"linux", "linux", "no-new-privileges", nil, false},
+		"a constraint":    {"freebsd", "linux", "no-new-privileges", &swarm.Placement{Constraints: []string{"node.platform.os==freebsd"}}, false},
+		"a FreeBSD image": {"freebsd", "linux", "no-new-privileges", &swarm.Placement{Platforms: []swarm.Platform{{OS: "freebsd"}}}, false},
+	} {
+		s := store.NewMemoryStore(nil)
+		worker := &api.Node{ID: "w1", Description: &api.NodeDescription{Hostname: "w1", Platform: &api.Platform{OS: c.worker}}}
+		if err := s.Update(func(tx store.Tx) error { return store.CreateNode(tx, worker) }); err != nil {
+			t.Fatal(err)
+		}
+		spec := specOf(t, inContainer(fmt.Sprintf(`"Labels":{"satl.options":%q}`, fmt.Sprintf(`{"security_opt":[%q]}`, c.option))))
+		platform.OS, spec.TaskTemplate.Placement = c.manager, c.placement
+		_, _, err := (&Checker{Cluster: storedServices{s}}).Preview(spec, nil)
+		if (err != nil) != c.refused || c.refused && !strings.Contains(err.Error(), "on node w1, which runs Linux") {
+			t.Errorf("%s: %v", name, err)
+		}
+		s.Close()
 	}
 }
 

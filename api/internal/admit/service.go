@@ -33,6 +33,9 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 	if err != nil {
 		return nil, Result{}, err
 	}
+	if err := k.checkLinuxNodes(spec); err != nil {
+		return nil, Result{}, err
+	}
 	overruled := k.ApplyPreset(spec, current)
 	admitted, err := SpecWith(spec, k.Images)
 	if err != nil {
@@ -65,6 +68,11 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 	if err != nil {
 		return nil, Result{}, err
 	}
+	ofDatabase, err := checkDatabase(current, grpcSpec)
+	if err != nil {
+		return nil, Result{}, inStack(spec, err)
+	}
+	admitted.Warnings = append(admitted.Warnings, ofDatabase...)
 	if onHost && admitted.Published != "" {
 		admitted.Warnings = append(admitted.Warnings, fmt.Sprintf("service %s: published ports are discarded when using host network mode", spec.Name))
 	} else {
@@ -86,6 +94,9 @@ func (k *Checker) Preview(spec *swarm.ServiceSpec, current *api.Service) (next *
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := k.checkLinuxNodes(spec); err != nil {
+		return nil, nil, err
+	}
 	k.ApplyPreset(spec, current)
 	admitted, err := SpecWith(spec, k.Images)
 	if err != nil {
@@ -103,6 +114,11 @@ func (k *Checker) Preview(spec *swarm.ServiceSpec, current *api.Service) (next *
 	if next, err = storedSpec(spec); err != nil {
 		return nil, nil, err
 	}
+	ofDatabase, err := checkDatabase(current, next)
+	if err != nil {
+		return nil, nil, inStack(spec, err)
+	}
+	admitted.Warnings = append(admitted.Warnings, ofDatabase...)
 	admitted.Warnings = append(admitted.Warnings, k.deviceWarnings(spec)...)
 	admitted.Warnings = append(admitted.Warnings, k.probeProgramWarnings(spec, admitted.Probe)...)
 	admitted.Warnings = append(admitted.Warnings, k.addressWarnings(next)...)

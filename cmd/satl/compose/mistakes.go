@@ -20,7 +20,7 @@ func (s *Source) warnOfMistakes(model *types.Project) {
 	for _, name := range model.ServiceNames() {
 		service := model.Services[name]
 		s.lines.WarnOfOverlooked(name)
-		warnings := []string{sharedDatabase(service, model.Volumes)}
+		var warnings []string
 		for _, other := range model.ServiceNames() {
 			warnings = append(warnings, unreachable(service, model.Services[other]), neverProbed(service, model.Services[other]))
 		}
@@ -39,24 +39,6 @@ func (s *Source) warnOfUnknownProfiles(model *types.Project) {
 			logrus.Warnf("no service has the profile %q. The file's profiles: %s", name, cmp.Or(strings.Join(known, ", "), "none"))
 		}
 	}
-}
-
-// databaseDir matches where the usual images of PostgreSQL, MySQL and MongoDB keep their data.
-var databaseDir = regexp.MustCompile(`^(/var/lib/(postgresql(/data)?|mysql)|/var/db/(postgres|mysql)|/data/db)/?$`)
-
-// sharedDatabase returns a warning if several replicas would write the files of one database.
-func sharedDatabase(s types.ServiceConfig, volumes types.Volumes) string {
-	if s.Deploy != nil && s.Deploy.Placement.MaxReplicas == 1 { // each has the files of its own node
-		return ""
-	}
-	for _, v := range s.Volumes {
-		named := v.Type == types.VolumeTypeVolume && v.Source != "" || v.Type == types.VolumeTypeBind
-		ofEach := strings.Contains(v.Source+volumes[v.Source].Name, "{{") // a template
-		if s.GetScale() > 1 && named && !ofEach && !v.ReadOnly && databaseDir.MatchString(v.Target) {
-			return fmt.Sprintf("volumes: its %d replicas would all write the database in %q, which can destroy it: run one replica", s.GetScale(), v.Target)
-		}
-	}
-	return ""
 }
 
 // unreachable returns a warning if a service seems to connect to another one, with which it shares no network.

@@ -158,6 +158,11 @@ func TestFilesThatWouldLoseProtection(t *testing.T) {
 		_, afterLine, _ := strings.Cut(c.refusal, "nothing was deployed: ")
 		d.ExpectSatl(125, afterLine, compose+" run --rm -T db true")
 	}
+	asDatabase := strings.NewReplacer("data:/data", "data:/var/lib/postgresql/data", "deploy: {", "deploy: {replicas: 2, ")
+	harness.WriteFile(t, file, asDatabase.Replace(guardedProject))
+	for _, command := range []string{up, up + " --dry-run", stackDeploy} {
+		d.ExpectSatl(1, "services.db.volumes: 2 replicas of service shop_db could write the same database", command)
+	}
 	if after := d.Docker("service", "inspect", "-f", "{{json .Spec}}", "shop_db") + objects(); after != before {
 		t.Errorf("the refused files have changed\n%s\ninto\n%s", before, after)
 	}
