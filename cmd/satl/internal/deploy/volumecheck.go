@@ -42,6 +42,8 @@ type volumeUse struct {
 	declared    composetypes.VolumeConfig
 	deployed    *mount.Mount // how the service mounts it so far, or nil
 	held        bool         // a deployed service that is not stopped mounts it, so it cannot have been removed
+	// spreading has the services that may mount it on further nodes.
+	spreading []swarm.ServiceSpec
 }
 
 // checkVolumes returns an error if a service would not get a volume as the file declares it.
@@ -55,7 +57,9 @@ func (p *Plan) checkVolumes(ctx context.Context, file *composetypes.Config) erro
 	for _, use := range p.volumeUses(file) {
 		var err error
 		if use.declared.External.External {
-			err = c.checkExternal(ctx, use)
+			if err = c.checkExternal(ctx, use); err == nil {
+				err = c.checkOnEachNode(ctx, use)
+			}
 		} else {
 			err = c.checkOptions(use)
 		}
@@ -82,6 +86,9 @@ func (p *Plan) volumeUses(file *composetypes.Config) (uses []volumeUse) {
 			if s.Before != nil && mountOf(s.Before.Spec, name) != nil {
 				use.deployed = mountOf(s.Before.Spec, name)
 				use.held = use.held || !facts.OfRequest(&s.Before.Spec).Stopped
+			}
+			if s.spreadsVolume(name, source) {
+				use.spreading = append(use.spreading, s.declared)
 			}
 			bySource[source] = use
 		}
