@@ -42,7 +42,7 @@ func guardValues(file mapping) error {
 			}
 		})
 	}
-	// It takes a size such as 1e8 for 0. CheckNumbers has refused fractions.
+	// It takes a size such as 1e8 for 0. CheckValues has refused fractions.
 	for _, pattern := range fileline.SizeKeys {
 		each(file, "services.*."+pattern, func(parent mapping, key, _ string) {
 			if size, ok := parent[key].(float64); ok {

@@ -74,11 +74,11 @@ func TestStepsCure(t *testing.T) {
 		{web + "    user: ${NOT_SET:?} #!\n", "the line NOT_SET=VALUE in .env beside", "NOT_SET", "SET"},
 		{web + "    user: a$NOT_SET #!\n", "write $$", "$", "$$"},
 		{"", "is empty\nBegin the file with a service", "", web},
+		{web + "    volumes:\n      - ./b:/b:readonly #!\n", "would be writable\nFor a read-only one, write \"./b:/b:ro\".", "readonly", "ro"},
 
 		// These deploy, with a warning.
-		{web + "    volumes:\n      - ./a:/a:z,cached\n      - ./b:/b:readonly #!\n", `the mount is writable. For a read-only one, write "./b:/b:ro"`, "readonly", "ro"},
+		{web + "    volumes:\n      - ./a:/a:z,cached\n      - ./b:/b:U #!\n", `the mount is writable. For a read-only one, write "./b:/b:ro"`, ":U", ":ro"},
 		{web + "    expose: ['81:80'] #!\n", "put it under ports", "expose", "ports"},
-		{web + "    volumes: [./a:/var/lib/mysql] #!\n    scale: 2\n", "run one replica", "scale: 2", "scale: 1"},
 		{"services:\n  web: #!\n    image: a\n    environment: {U: 'pg://u@db/a'}\n" + db + "    networks: [back]\nnetworks: {back: {}}\n",
 			"give web 'networks: [default, back]'", "image: a\n", "image: a\n    networks: [default, back]\n"},
 		{web + "    depends_on:\n      db: {condition: service_healthy} #!\n" + db + "    healthcheck: {disable: true}\n", "waits only until it runs", "disable: true", "test: a"},

@@ -52,7 +52,7 @@ func (s *Source) load(ctx context.Context, services []string) (*Project, error) 
 	if len(files) == 0 {
 		return nil, fmt.Errorf("no Compose file (%s) in this directory or its parents\n%s", strings.Join(cli.DefaultFileNames, ", "), fileline.FindComposeFile("."))
 	}
-	if err := s.lines.CheckNumbers(); err != nil {
+	if err := s.lines.CheckValues(); err != nil {
 		return nil, err
 	}
 	model, err := s.loadModel(ctx, services)

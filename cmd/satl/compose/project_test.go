@@ -99,6 +99,8 @@ func TestKeys(t *testing.T) {
 		{keys: "secrets: [{source: s, mode: 440}]", top: "secrets: {s: {external: true}}", problem: "means the mode 0670\nWrite 0440."},
 		{keys: "secrets: [{source: s, mode: 420}, {source: s, target: t, mode: 504}]", top: "secrets: {s: {external: true}}", want: "mode: 504"},
 		{keys: "secrets: [{source: s, mode: '440'}]", top: "secrets: {s: {external: true}}", want: "mode: 288"},
+		{keys: "volumes: ['/a:/a:z,RO']", problem: `the option "RO" is unknown, so the mount would be writable`},
+		{keys: "volumes: ['/a:/a:U']", want: "target: /a", problem: "has no effect"},
 		{keys: "volumes: [{type: tmpfs, target: /t, tmpfs: {mode: 1777}}]", problem: "Write 01777."},
 		{top: "volumes: {data: {driver_opts: {mode: 0770}}}", problem: "compose.yaml:2: volumes.data.driver_opts.mode: YAML reads 0770 as 504"},
 		{top: "volumes: {data: {driver_opts: {mode: 770}}}", want: `mode: "770"`},

@@ -13,11 +13,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/distribution/reference"
 	stackloader "github.com/docker/cli/cli/compose/loader"
+	"github.com/docker/cli/cli/compose/template"
 	stacktypes "github.com/docker/cli/cli/compose/types"
 	"github.com/sirupsen/logrus"
 
@@ -94,12 +96,15 @@ func (o StackOptions) asStack(names []string, stdin io.Reader, lines *fileline.F
 	}
 	lines.Dir = details.WorkingDir
 	ignored := map[string][]string{}
-	if err := lines.CheckNumbers(); err != nil {
+	if err := lines.CheckValues(); err != nil {
 		return nil, nil, err
 	}
 	for i, file := range files {
 		if err := checkStackMounts(file); err != nil {
 			return nil, nil, err
+		}
+		if !o.SkipInterpolation {
+			readOctalModes(file)
 		}
 		details.ConfigFiles = append(details.ConfigFiles, stacktypes.ConfigFile{Filename: names[i], Config: file})
 		warnings = append(warnings, droppedByStacks(file, ignored)...)
@@ -122,6 +127,23 @@ func (o StackOptions) asStack(names []string, stdin io.Reader, lines *fileline.F
 		warnings = append(warnings, unconfining...)
 	}
 	return &Project{Name: o.Name, Stack: stack, IsStackFile: true, model: &types.Project{}, lines: lines}, warnings, nil
+}
+
+// readOctalModes replaces each mode that is text, such as ${MODE} with the value 0660. Docker's loader would take
+// that for the decimal number 660, which lets everyone read the secret.
+func readOctalModes(file mapping) {
+	for _, pattern := range []string{"services.*.secrets.*.mode", "services.*.configs.*.mode"} {
+		each(file, pattern, func(item mapping, key, _ string) {
+			text, _ := item[key].(string)
+			text, err := template.Substitute(text, os.LookupEnv)
+			if err != nil {
+				return // the loader reports it
+			}
+			if mode, err := strconv.ParseUint(text, 8, 12); err == nil && fileline.LooksOctal(text) {
+				item[key] = int(mode)
+			}
+		})
+	}
 }
 
 // loadDetails runs docker's loader of stack files.

@@ -28,15 +28,15 @@ var ulimitKeys = []string{"ulimits.*", "ulimits.*.soft", "ulimits.*.hard"}
 
 var modeKeys = []string{"secrets.*.mode", "configs.*.mode", "volumes.*.tmpfs.mode"}
 
-// CheckNumbers returns an error for a number that the loaders would drop, or read as another one than its author means.
-func (f *Files) CheckNumbers() error {
+// CheckValues returns an error for a value that the loaders would drop, or read as another one than its author means.
+func (f *Files) CheckValues() error {
 	roots := f.merged(f.given...)
 	for _, service := range f.declared("services") {
 		definitions := f.withBases(get(get(roots, "services"), service))
 		for _, rule := range []struct {
 			keys    []string
 			problem func(node) string
-		}{{SizeKeys, f.sizeProblem}, {countKeys, f.countProblem}, {ulimitKeys, ulimitProblem}, {modeKeys, modeProblem}} {
+		}{{SizeKeys, f.sizeProblem}, {countKeys, f.countProblem}, {ulimitKeys, ulimitProblem}, {modeKeys, modeProblem}, {[]string{"volumes.*"}, f.readOnlyProblem}} {
 			for _, key := range rule.keys {
 				if err := checkScalars(definitions, "services."+service, key, rule.problem); err != nil {
 					return err
@@ -111,13 +111,23 @@ func ulimitProblem(n node) string {
 // usualMode matches the digits of a mode such as 640 or 1777. It matches no usual mode in its decimal form, as `config` prints it.
 var usualMode = regexp.MustCompile(`^[12]?[4-7][04-7][04-7]$`)
 
+// LooksOctal reports whether the digits of a mode are meant as an octal number.
+func LooksOctal(digits string) bool {
+	return strings.HasPrefix(digits, "0") || lacksLeadingZero(digits)
+}
+
+func lacksLeadingZero(digits string) bool {
+	if !usualMode.MatchString(digits) {
+		return false
+	}
+	owner, group, others := digits[len(digits)-3], digits[len(digits)-2], digits[len(digits)-1]
+	return owner >= group && group >= others // 504 is the decimal form of 0770
+}
+
 func modeProblem(n node) string {
 	digits := n.value.Value
-	if !n.isNumber() || !usualMode.MatchString(digits) {
+	if !n.isNumber() || !lacksLeadingZero(digits) {
 		return ""
-	}
-	if owner, group, others := digits[len(digits)-3], digits[len(digits)-2], digits[len(digits)-1]; owner < group || group < others {
-		return "" // 504 is the decimal form of 0770
 	}
 	decimal, _ := strconv.Atoi(digits) // it has only digits
 	return fmt.Sprintf("%s is a decimal number, and means the mode 0%o\nWrite 0%[1]s.", digits, decimal)

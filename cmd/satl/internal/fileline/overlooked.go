@@ -4,6 +4,7 @@ package fileline
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -20,20 +21,12 @@ func (f *Files) WarnOfOverlooked(service string) {
 	warnOfChangedNumbers(service, definitions)
 	items := func(key string) []node { return filter(children(inEffect(get(definitions, key))), node.isScalar) }
 	for _, n := range items("volumes") {
-		text := f.value(n)
-		volume, err := format.ParseVolume(text)
-		_, options, found := strings.Cut(text, ":"+volume.Target+":")
-		if err != nil || !found {
-			continue
+		unknown, withRO := f.unknownOptions(n)
+		step := "remove it"
+		if withRO != "" {
+			step = fmt.Sprintf("the mount is writable. For a read-only one, write %q", withRO)
 		}
-		for option := range strings.SplitSeq(options, ",") {
-			if slices.Contains(volumeOptions, option) {
-				continue
-			}
-			step := "remove it"
-			if !volume.ReadOnly {
-				step = fmt.Sprintf("the mount is writable. For a read-only one, write %q", strings.TrimSuffix(n.value.Value, options)+"ro")
-			}
+		for _, option := range unknown {
 			logrus.Warnf("%s: services.%s.volumes: the option %q is unknown and has no effect: %s", n.at(), service, option, step)
 		}
 	}
@@ -42,4 +35,32 @@ func (f *Files) WarnOfOverlooked(service string) {
 			logrus.Warnf("%s: services.%s.expose publishes nothing: to publish %q, put it under ports", n.at(), service, f.value(n))
 		}
 	}
+}
+
+// unknownOptions returns the options that the loaders drop from an item of a service's volumes. If the mount is
+// writable, withRO is the item as a read-only one.
+func (f *Files) unknownOptions(n node) (unknown []string, withRO string) {
+	text := f.value(n)
+	volume, err := format.ParseVolume(text)
+	_, options, found := strings.Cut(text, ":"+volume.Target+":")
+	if err != nil || !found {
+		return nil, ""
+	}
+	if !volume.ReadOnly {
+		withRO = strings.TrimSuffix(n.value.Value, options) + "ro"
+	}
+	return slices.DeleteFunc(strings.Split(options, ","), func(option string) bool { return slices.Contains(volumeOptions, option) }), withRO
+}
+
+// meansReadOnly matches the other spellings of the option ro.
+var meansReadOnly = regexp.MustCompile(`(?i)^\s*(r|r0|r?ro|read[-_ ]?only)(=true|=1)?\s*$`)
+
+// readOnlyProblem is for a mount that is meant to be read-only, and would be writable.
+func (f *Files) readOnlyProblem(n node) string {
+	unknown, withRO := f.unknownOptions(n)
+	i := slices.IndexFunc(unknown, meansReadOnly.MatchString)
+	if i < 0 || withRO == "" {
+		return ""
+	}
+	return fmt.Sprintf("the option %q is unknown, so the mount would be writable\nFor a read-only one, write %q.", unknown[i], withRO)
 }
