@@ -32,7 +32,7 @@ type Service struct {
 	renewed   bool // they are replaced to get new anonymous volumes
 	recreated bool // they are replaced on request
 	replaced  bool // they are replaced for a reason of its own, and not just with a dependency
-	repeated  bool // it is a migration, and a service that it depends on is new
+	repeated  bool // they have exited, and start again
 	written   bool
 }
 
@@ -66,9 +66,6 @@ func (p *Plan) planServices(ctx context.Context, specs []swarm.ServiceSpec, stac
 	}
 	if !stack.Compose {
 		return nil
-	}
-	if err := p.repeatMigrations(ctx); err != nil {
-		return err
 	}
 	return p.identifyReplicas(ctx, stack.Renew)
 }
@@ -117,7 +114,7 @@ func (p *Plan) spec(s *Service) swarm.ServiceSpec {
 	if s.Before != nil {
 		spec.TaskTemplate.ForceUpdate = s.Before.Spec.TaskTemplate.ForceUpdate
 	}
-	if s.forced || s.renewed || s.recreated {
+	if s.forced || s.renewed || s.recreated || s.repeated {
 		spec.TaskTemplate.ForceUpdate++
 	}
 	return spec
@@ -130,19 +127,24 @@ func (p *Plan) Preview(ctx context.Context, s *Service) (preview satl.Preview, e
 	return preview, err
 }
 
-// foresee is Preview before the write, in the start order. It first decides whether the service restarts with a dependency.
+// foresee is Preview before the write, in the start order. It first decides whether the service restarts with a
+// dependency, or because it has exited.
 func (p *Plan) foresee(ctx context.Context, s *Service) (satl.Preview, error) {
 	preview, err := p.Preview(ctx, s)
-	s.replaced = preview.Restarts
+	if s.replaced = preview.Restarts; err != nil || preview.Restarts {
+		return preview, err
+	}
+	if s.repeated, err = p.hasExited(ctx, s); err != nil || s.repeated {
+		return preview, err
+	}
 	follows := slices.ContainsFunc(s.After, func(d depends.Dependency) bool { return d.Restart && p.named(d.Name)[0].replaced })
 	lasts := !s.OneOff && !traits.RequestLifetime(&s.declared).IsJob()
 	stopped := facts.OfRequest(&s.Before.Spec).Stopped // its kept containers start after the dependency anyway
-	startsAgain := follows && lasts && !stopped || s.repeated
-	if err == nil && startsAgain && !preview.Restarts {
+	if follows && lasts && !stopped {
 		s.recreated = true
-		preview, err = p.Preview(ctx, s)
+		return p.Preview(ctx, s)
 	}
-	return preview, err
+	return preview, nil
 }
 
 // Revisions returns the kept revisions of a service.
@@ -163,6 +165,9 @@ func (p *Plan) announce(ctx context.Context, s *Service) (err error) {
 		if s.forced, err = d.needsForce(ctx, s, preview); err != nil {
 			return err
 		}
+	}
+	if s.repeated {
+		preview.Changes = append(preview.Changes, "it has exited, and starts again")
 	}
 	unchanged := previewErr == nil && len(preview.Changes) == 0 && !preview.Restarts && !s.forced
 	switch forPerson := display.Of(d.Out).Terminal; {
@@ -227,6 +232,8 @@ func (p *Plan) describeService(ctx context.Context, s *Service) error {
 		d.say("Would run job %s", s.Name)
 	case job && changed:
 		d.say("Would update job %s without running it", s.Name)
+	case s.repeated:
+		d.say("Would start service %s again, which has exited", s.Name)
 	case !changed && failed:
 		d.say("Would retry service %s, which has failed", s.Name)
 	case changed && preview.Restarts:

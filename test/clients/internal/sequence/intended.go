@@ -13,7 +13,6 @@ type reason string
 const (
 	specification reason = "SatL's specification"
 	severalNodes  reason = "several nodes"
-	release       reason = "earlier releases"
 	noLoss        reason = "no lost request or data"
 	exitStatus    reason = "an exit status that says whether the deploy works"
 	swarmTasks    reason = "a restart makes a new task, as in Swarm"
@@ -32,8 +31,8 @@ var intended = []intention{
 	{"a container becomes unhealthy", "leaves it running", "takes it out of traffic, and replaces it", specification, nil},
 	{"a container starts again, after `restart` or a crash", "keeps its files", "creates a new one, so only volumes and bind mounts keep their files", specification, newContainer},
 	{"`ps` without options", "lists the running containers", "also lists earlier tasks, and in a pipe has the columns of `stack ps`", swarmTasks, nil},
-	{"a service without `restart` crashes, or a server without `restart` exits", "leaves it stopped", "restarts it, unless you write `restart: \"no\"`", release, restartsByDefault},
-	{"a service has completed, and is unchanged", "runs it again with each `up`, `start` or `restart`, and when you `run` a service that depends on it", "runs it again only if you ask for that, as with `restart SERVICE`. A migration also runs again when `up` creates a service that the migration depends on", release, completesOnce},
+	{"a service without `restart` crashes, or exits although it has a port or a probe", "leaves it stopped", "restarts it, unless you write `restart: \"no\"`", noLoss, restartsByDefault},
+	{"`start` or `restart` finds a migration that has completed, or `run` finds any dependency that has", "runs it again", "leaves it, because a rollback may have put an old migration beside a newer schema. `up` and `restart SERVICE` run it again", noLoss, completesOnce},
 	{"a service without data is updated", "stops the old container first", "usually starts the new one first, with the [preset](health/preset.md)", noLoss, nil},
 	{"`up` runs a migration, or replaces a dependency", "first stops the dependent services that have changed, or that have `restart: true` in `depends_on`. They stay down if the migration or the dependency fails", "keeps the old version of the dependent services serving, even after a failure. If the old version must not see the new schema, `stop` those services first", noLoss, survivesMigration},
 	{"`run` needs a running service that has changed in the file", "replaces it", "leaves it as it is, and warns", noLoss, nil},
@@ -58,10 +57,8 @@ func completesOnce(e evidence) bool {
 	if e.Aspect != Started || e.service.role == server || e.service.fails() {
 		return false
 	}
-	if e.step.Is("restart") && slices.Contains(e.step.Args, e.Subject) {
-		return false
-	}
-	if slices.Contains(e.step.Args, "--force-recreate") && !e.before.project.namesService(e.step) {
+	unasked := e.step.Is("start") || e.step.Is("restart") && !slices.Contains(e.step.Args, e.Subject)
+	if !e.step.Is("run") && (!unasked || e.service.role != migration) {
 		return false
 	}
 	return e.Satl == "" && e.Docker == e.before.lastStarted[e.Subject]

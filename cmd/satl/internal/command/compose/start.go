@@ -48,7 +48,7 @@ func newComposeStart(docker command.Cli, project inProject) *cobra.Command {
 		var stopped []swarm.Service
 		for _, s := range all {
 			switch n, inFile := replicas[deploy.Key(s.Spec)]; {
-			case !isStopped(s.Spec) && !staysCrashed(s, tasks) && !slices.ContainsFunc(tasks, heldIn(s)):
+			case !isStopped(s.Spec) && !allExited(s, tasks) && !slices.ContainsFunc(tasks, heldIn(s)):
 			case inFile && replicasAtStart(s.Spec, n) > 0:
 				stopped = append(stopped, s)
 			case !inFile && len(args) == 0:
@@ -61,15 +61,13 @@ func newComposeStart(docker command.Cli, project inProject) *cobra.Command {
 	return cmd
 }
 
-// staysCrashed reports whether all replicas of a service have failed, and are not restarted. A migration waits for its next deploy.
-func staysCrashed(s swarm.Service, replicas []lifecycle.Task) bool {
+// allExited reports whether all replicas of a service have exited, and are not restarted. A migration waits for its next
+// deploy, because it may be of a release that was rolled back.
+func allExited(s swarm.Service, replicas []lifecycle.Task) bool {
 	if traits.RequestLifetime(&s.Spec).IsJob() {
 		return false
 	}
-	return !slices.ContainsFunc(replicas, func(t lifecycle.Task) bool {
-		crashed := staysExited(t) && t.Status.State != swarm.TaskStateComplete
-		return t.ServiceID == s.ID && !crashed
-	})
+	return !slices.ContainsFunc(replicas, func(t lifecycle.Task) bool { return t.ServiceID == s.ID && !staysExited(t) })
 }
 
 // heldIn returns a function that reports whether a task belongs to a service, and waits for the start of its container.
@@ -144,7 +142,7 @@ func newComposeRestart(docker command.Cli, project inProject) *cobra.Command {
 		}
 		switch {
 		case len(args) == 0:
-			services, err = withoutRuns(ctx, docker, slices.DeleteFunc(services, inactive))
+			services = withoutRuns(slices.DeleteFunc(services, inactive))
 		case !*noDeps:
 			services, err = withFollowers(ctx, docker, source.Name, services, inactive)
 		}
@@ -178,11 +176,10 @@ func restart(ctx context.Context, d deployment.Deployment, selected []swarm.Serv
 }
 
 // withoutRuns leaves out what a restart would run, such as a migration or a backup. These run only if they are named.
-func withoutRuns(ctx context.Context, docker command.Cli, services []swarm.Service) ([]swarm.Service, error) {
-	wouldRun := func(s swarm.Service) bool {
+func withoutRuns(services []swarm.Service) []swarm.Service {
+	return slices.DeleteFunc(services, func(s swarm.Service) bool {
 		return traits.RequestLifetime(&s.Spec).IsJob() && (s.JobStatus == nil || !isStopped(s.Spec)) // a stopped cron job only resumes
-	}
-	return withoutOneTime(ctx, docker, slices.DeleteFunc(services, wouldRun))
+	})
 }
 
 // withFollowers adds the active services that depend on the named ones with restart: true, directly or not.
@@ -202,6 +199,5 @@ func withFollowers(ctx context.Context, docker command.Cli, stack string, named 
 			restarts[s.Name], followers = true, append(followers, *s.Before)
 		}
 	}
-	followers, err = withoutRuns(ctx, docker, followers)
-	return append(named, followers...), err
+	return append(named, withoutRuns(followers)...), nil
 }
