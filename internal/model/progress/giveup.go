@@ -36,7 +36,7 @@ func Hopeless(services []*Service, needed []satl.Diagnosis) (hopeless []*Service
 	}
 	var othersReady time.Time
 	for _, d := range needed {
-		if d.State == satl.Healthy {
+		if d.State.Settled() {
 			othersReady = loop.Later(othersReady, d.Since)
 		}
 	}

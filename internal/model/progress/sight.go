@@ -106,12 +106,13 @@ func (s Sight) judge() Outcome {
 	}
 	u, restart := UpdateOf(&s.Service), RestartCondition(s.Service)
 	tasks, desired := s.Slots()
+	ended := restart != swarm.RestartPolicyConditionAny && !s.RolledBack() && Completed(tasks, &desired)
 	switch {
 	case s.RolledBack() && u.State == swarm.UpdateStateRollbackStarted: // the next step of a pipeline should find the old version
 		return Outcome{Result: satl.ResultPending, Text: "rolling back"}
 	case s.RolledBack() && u.State == swarm.UpdateStateRollbackCompleted:
 		return Outcome{Result: satl.ResultFailed, Text: "rolled back"}
-	case restart != swarm.RestartPolicyConditionAny && !s.RolledBack() && Completed(tasks, &desired):
+	case ended && (s.ToEnd || facts.IsMigration(s.Service.Spec.Labels)):
 		return Outcome{Result: satl.ResultCompleted, Text: count(desired, desired)}
 	case s.emptiedInPause() && s.stopsSurplus(0):
 		return Outcome{Result: satl.ResultPending, Text: "stopping its tasks"}
@@ -123,6 +124,8 @@ func (s Sight) judge() Outcome {
 		return Outcome{Result: satl.ResultFailed, Text: "update paused"}
 	case u.State == swarm.UpdateStatePaused && (s.Diagnosis == nil || s.Diagnosis.Canaries == nil || s.Diagnosis.Canaries.Healthy >= s.Diagnosis.Canaries.Wanted):
 		return Outcome{Result: satl.ResultHolding, Text: u.Message}
+	case ended:
+		return s.judgeEnded(desired)
 	}
 	running := runningOf(tasks)
 	n := min(uint64(len(running)), desired)
@@ -170,6 +173,20 @@ func (s Sight) emptiedInPause() bool {
 	state, r := UpdateOf(&s.Service).State, s.Service.Spec.Mode.Replicated
 	paused := state == swarm.UpdateStatePaused || state == swarm.UpdateStateRollbackPaused
 	return paused && r != nil && r.Replicas != nil && *r.Replicas == 0
+}
+
+// judgeEnded is judge for a service whose tasks have all exited with 0. Its diagnosis knows whether they were meant to.
+func (s Sight) judgeEnded(desired uint64) Outcome {
+	d := s.Diagnosis
+	blamed := func(t swarm.Task) bool { return t.ID == d.Problem.TaskID && t.Status.State == swarm.TaskStateComplete }
+	switch {
+	case d == nil:
+	case d.State.Broken() && d.Problem != nil && d.Problem.Kind == satl.Exits && slices.ContainsFunc(s.Tasks, blamed):
+		return Outcome{Result: satl.ResultFailed, Text: "it does not keep running"}
+	case d.Desired > 0: // it is older than the tasks, or an old task has yet to stop
+		return Outcome{Result: satl.ResultPending, Text: count(desired, desired) + " exited"}
+	}
+	return Outcome{Result: satl.ResultCompleted, Text: count(desired, desired)}
 }
 
 // servingText counts the tasks of all versions that serve, and names how many of the new one run.

@@ -77,6 +77,7 @@ func TestOutcomes(t *testing.T) {
 		s.Tasks[2].DesiredState = "remove"
 	}
 	emptied := func(s *Sight) { scaledDown(s); s.Service.Spec.Mode.Replicated.Replicas = new(uint64) }
+	noneDesired := func(s *Sight) { s.Diagnosis.Desired = 0 }
 	held := update("paused", reason.CanariesHeld.String())
 	type edits = []func(*Sight)
 	for name, c := range map[string]struct {
@@ -124,7 +125,11 @@ func TestOutcomes(t *testing.T) {
 		"rollback paused":                    {edits{update("rollback_paused", ""), unchanged}, satl.ResultFailed},
 		"not restarted":                      {edits{once, have("running", "failed")}, satl.ResultFailed},
 		"failed before this deploy":          {edits{once, have("running", "failed"), func(s *Sight) { s.Waited = time.Second }}, satl.ResultPending},
-		"ended as intended":                  {edits{once, have("complete", "complete")}, satl.ResultCompleted},
+		"ended as intended":                  {edits{once, have("complete", "complete"), noneDesired}, satl.ResultCompleted},
+		"ended, and not yet diagnosed":       {edits{once, have("complete", "complete")}, satl.ResultPending},
+		"ended, which is its problem":        {edits{once, have("complete", "complete"), noneDesired, problem(satl.Exits)}, satl.ResultFailed},
+		"ended, which has paused its update": {edits{once, have("complete", "complete"), update("paused", "update paused due to")}, satl.ResultFailed},
+		"must end, and has":                  {edits{once, have("complete", "complete"), func(s *Sight) { s.ToEnd = true }}, satl.ResultCompleted},
 		"must end, and still runs":           {edits{once, func(s *Sight) { s.ToEnd = true }}, satl.ResultPending},
 		"must end, and has no replica":       {edits{once, have(), func(s *Sight) { s.ToEnd, s.Service.Spec.Mode.Replicated.Replicas = true, new(uint64) }}, satl.ResultServing},
 		"global":                             {edits{global}, satl.ResultServing},
