@@ -88,7 +88,7 @@ func (d *dashboard) availability(ctx context.Context, window timeline.Window, se
 // lineOf returns the line of a service, or nil.
 func (a availability) lineOf(s satl.Diagnosis) *timeline.Line {
 	line := a.lines[s.ID]
-	if line != nil && (s.Job || s.Idle == satl.IdleFinished) { // it is not meant to stay up
+	if line != nil && (s.Job || s.Idle == satl.IdleFinished || s.Idle == satl.IdleExited) { // it is not meant to stay up
 		line.Percent = ""
 	}
 	return line

@@ -121,7 +121,7 @@ func (d *dashboard) overview(ctx context.Context, window timeline.Window) (page,
 		}
 	}
 	o.Healthy, o.Counts = counts[satl.Healthy], countsOf(counts, satl.States...)
-	o.Idle = countsOf(idle, satl.IdleFinished, satl.IdleScheduled, satl.IdleStopped)
+	o.Idle = countsOf(idle, satl.IdleFinished, satl.IdleExited, satl.IdleScheduled, satl.IdleStopped)
 	for _, n := range status.Nodes {
 		o.Nodes = append(o.Nodes, node{n, lookOf(n)})
 	}

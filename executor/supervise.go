@@ -58,7 +58,7 @@ func (s *supervisor) supervise(c *Container, id string, health *healthNode) {
 		r.runWhile(losesClients(rec), &mover, r.moveClients)
 		r.runWhile(servesPorts(rec), &ports, r.watchPorts)
 		r.runWhile(mayLackClients(rec), &listeners, r.awaitListener)
-		r.runWhile(rec.MayBeServer(), &lasting, r.noteLasting)
+		r.runWhile(rec.MayYetLast(), &lasting, r.noteLasting)
 		r.runWhile(followsAdvisory(rec), &advice, r.watchAdvisory)
 		if facts := health.Facts(); facts != r.facts {
 			r.facts = facts

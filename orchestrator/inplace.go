@@ -58,7 +58,7 @@ func planProbeFit(s *snapshot.Snapshot) (intents []intent.Intent) {
 	return intents
 }
 
-// planLasting records that a Compose service without the key restart is a server when a task has lasted: on its
+// planLasting records that a task of a Compose service without the key restart has lasted: on the service's
 // tasks, and in its revision. See facts.BriefRun.
 func planLasting(s *snapshot.Snapshot) []intent.Intent {
 	if !facts.MayComplete(&s.Service.Spec) {
@@ -69,7 +69,7 @@ func planLasting(s *snapshot.Snapshot) []intent.Intent {
 	if witness == nil {
 		return nil
 	}
-	write := intent.Write{Reason: "service is a server", Revisions: revision.Read(s.Tx, s.Service).WithLasted()}
+	write := intent.Write{Reason: "service has lasted", Revisions: revision.Read(s.Tx, s.Service).WithLasted()}
 	for _, t := range unmarked {
 		if t == witness || t.Live {
 			marked := t.Edit()

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/condition"
+	"satld/internal/model/facts"
 )
 
 func withoutRestartKey(spec *api.ServiceSpec) {
@@ -35,11 +36,10 @@ func TestServiceWithoutRestartCompletes(t *testing.T) {
 
 func TestServerWithoutRestartKeepsServing(t *testing.T) {
 	for name, end := range map[string]func(*sim, *api.Task){
-		"late exit with 0": func(*sim, *api.Task) { time.Sleep(time.Hour) },
-		"crash":            (*sim).fail,
-		"unhealthy":        func(s *sim, x *api.Task) { s.failWith(x, condition.TextUnhealthy) },
-		"reboot":           func(s *sim, x *api.Task) { s.failWith(x, condition.TextMachineRestarted) },
-		"drain":            func(s *sim, x *api.Task) { s.availability(x.NodeID, api.NodeAvailabilityDrain) },
+		"crash":     (*sim).fail,
+		"unhealthy": func(s *sim, x *api.Task) { s.failWith(x, condition.TextUnhealthy) },
+		"reboot":    func(s *sim, x *api.Task) { s.failWith(x, condition.TextMachineRestarted) },
+		"drain":     func(s *sim, x *api.Task) { s.availability(x.NodeID, api.NodeAvailabilityDrain) },
 		"update that exits with 0": func(s *sim, _ *api.Task) {
 			s.change(func(spec *api.ServiceSpec) {
 				spec.Task.GetContainer().Image, spec.Update.FailureAction = "v2", api.UpdateConfig_ROLLBACK
@@ -63,44 +63,66 @@ func TestServerWithoutRestartKeepsServing(t *testing.T) {
 	}
 }
 
-// A worker that cannot reach its broker exits with 0 at once, like a one-time command.
-func TestServiceThatHasLastedStaysAServer(t *testing.T) {
-	for name, c := range map[string]struct {
-		end       func(*sim, *api.Task)
-		completes bool
-	}{
-		"exit with 0":    {func(*sim, *api.Task) { time.Sleep(time.Hour) }, false},
-		"crash":          {(*sim).fail, false},
-		"reboot":         {func(s *sim, x *api.Task) { s.failWith(x, condition.TextMachineRestarted) }, false},
-		"lost node":      {func(s *sim, x *api.Task) { s.down(x.NodeID) }, false},
-		"new image":      {func(s *sim, _ *api.Task) { s.image("v2") }, false},
-		"stop and start": {func(s *sim, _ *api.Task) { s.scaleTo(0); time.Sleep(time.Minute); s.newLeader(); s.scaleTo(1) }, false},
-		"new command": {func(s *sim, _ *api.Task) {
-			s.change(func(spec *api.ServiceSpec) { spec.Task.GetContainer().Args = []string{"--verbose"} })
-		}, false},
-		"restart: no": {func(s *sim, _ *api.Task) {
-			s.change(func(spec *api.ServiceSpec) { spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnNone} })
-		}, true},
+func TestLongImportRunsOnce(t *testing.T) {
+	simulate(t, 1, func(s *sim) {
+		s.setScript(func(*api.Task) script { return script{lives: 65 * time.Second, complete: true} })
+		s.create(simSpec(1, withoutRestartKey))
+		s.awaitServing("v1", 1)
+		time.Sleep(time.Minute)
+		s.reportCondition(s.serving()[0], condition.Condition{Lasted: true})
+		s.expectResults("v1 complete")
+		s.newLeader()
+		s.expectResults("v1 complete")
+		s.change(func(spec *api.ServiceSpec) { spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnNone} })
+		s.expectResults("v1 complete")
+	})
+}
+
+// A worker that cannot reach its broker exits with 0 at once, like a one-time command. The status must know the difference.
+func TestSuccessorKnowsThatItsServiceHasLasted(t *testing.T) {
+	for name, end := range map[string]func(*sim, *api.Task){
+		"crash":          (*sim).fail,
+		"reboot":         func(s *sim, x *api.Task) { s.failWith(x, condition.TextMachineRestarted) },
+		"lost node":      func(s *sim, x *api.Task) { s.down(x.NodeID) },
+		"new image":      func(s *sim, _ *api.Task) { s.image("v2") },
+		"stop and start": func(s *sim, _ *api.Task) { s.scaleTo(0); time.Sleep(time.Minute); s.newLeader(); s.scaleTo(1) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, 2, func(s *sim) {
-				s.setScript(func(*api.Task) script { return script{lives: time.Hour, complete: true} })
-				s.create(simSpec(1, withoutRestartKey))
-				s.awaitServing("v1", 1)
-				first := s.serving()[0]
-				time.Sleep(time.Minute)
-				s.reportCondition(first, condition.Condition{Lasted: true})
-				time.Sleep(time.Minute)
+				first := lastingWorker(s, simSpec(1, withoutRestartKey))
 				s.setScript(func(*api.Task) script { return script{lives: time.Second, complete: true} })
-				c.end(s, first)
+				end(s, first)
 				time.Sleep(10 * time.Minute)
-				restarted := firstOf(s.tasks(), func(x *api.Task) bool { return x.ID != first.ID && isLive(x) }) != nil
-				if restarted == c.completes {
-					t.Errorf("it is restarted: %t\n%s", restarted, s.dump())
+				later := slices.DeleteFunc(s.tasks(), func(x *api.Task) bool { return x.ID == first.ID })
+				if len(later) != 1 || later[0].Status.State != api.TaskStateCompleted || !facts.Lasted(later[0]) {
+					t.Errorf("want one successor that has completed, and has the mark:\n%s", s.dump())
 				}
 			})
 		})
 	}
+}
+
+func TestLastingWorkerOutlastsASuccessorThatExits(t *testing.T) {
+	simulate(t, 1, func(s *sim) {
+		spec := simSpec(1, withoutRestartKey)
+		spec.Update.Order = api.UpdateConfig_START_FIRST
+		lastingWorker(s, spec)
+		s.setScript(func(*api.Task) script { return script{lives: time.Second, complete: true} })
+		s.image("v2")
+		s.awaitStatus(api.UpdateStatus_PAUSED)
+		s.expectResults("v1 running, v2 complete")
+	})
+}
+
+// lastingWorker creates a service, and returns its task when that has lasted.
+func lastingWorker(s *sim, spec api.ServiceSpec) *api.Task {
+	s.create(spec)
+	s.awaitServing("v1", 1)
+	first := s.serving()[0]
+	time.Sleep(time.Minute)
+	s.reportCondition(first, condition.Condition{Lasted: true})
+	time.Sleep(time.Minute)
+	return first
 }
 
 // The status of a one-time command says "running" for as long as its node is silent.
@@ -159,6 +181,7 @@ func TestServerOutlastsASuccessorThatExits(t *testing.T) {
 		s.awaitServing("v1", 1)
 		time.Sleep(time.Minute)
 		s.image("v2")
+		s.awaitStatus(api.UpdateStatus_PAUSED)
 		s.expectResults("v1 running, v2 complete")
 	})
 }

@@ -79,21 +79,26 @@ const (
 	Down     State = "down"     // it has a problem, and no task serves, except between its crashes
 	Degraded State = "degraded" // it has a problem, and some tasks serve
 	Updating State = "updating" // tasks are being started or replaced, and none has failed or is overdue
+	Exited   State = "exited"   // a task of a Compose service without the key restart has exited with 0, and may be meant to
 	Healthy  State = "healthy"  // all tasks serve; also a service that is scaled to 0, and a job that runs or has completed
 )
 
 // States lists the states, the worst first.
-var States = []State{Down, Degraded, Updating, Healthy}
+var States = []State{Down, Degraded, Updating, Exited, Healthy}
 
 // Broken reports whether the state needs attention.
 func (s State) Broken() bool { return s == Down || s == Degraded }
 
-// Idle says why a healthy service has no task.
+// Settled reports whether nothing is known to be wrong, and nothing is about to change.
+func (s State) Settled() bool { return s == Healthy || s == Exited }
+
+// Idle says why a service without a problem has no task.
 type Idle string
 
 // The reasons for that.
 const (
 	IdleFinished  Idle = "finished"  // its tasks have completed, as those of a job or a migration do
+	IdleExited    Idle = "exited"    // all its tasks have exited; see Exited
 	IdleScheduled Idle = "scheduled" // a cron job awaits its first run
 	IdleStopped   Idle = "stopped"   // it was stopped, or scaled to 0
 )

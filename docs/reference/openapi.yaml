@@ -2376,12 +2376,13 @@ components:
     Idle:
       type: string
       description: |-
-        Idle says why a healthy service has no task.
+        Idle says why a service without a problem has no task.
 
         - `finished`: its tasks have completed, as those of a job or a migration do
+        - `exited`: all its tasks have exited; see Exited
         - `scheduled`: a cron job awaits its first run
         - `stopped`: it was stopped, or scaled to 0
-      enum: [finished, scheduled, stopped]
+      enum: [finished, exited, scheduled, stopped]
     Incident:
       type: object
       description: Incident is an outage, a crash, a failed run, a deploy or a fault of a node. One that soon recurs continues. Its texts may quote users, but no output of tasks or probes.
@@ -3497,8 +3498,9 @@ components:
         - `down`: it has a problem, and no task serves, except between its crashes
         - `degraded`: it has a problem, and some tasks serve
         - `updating`: tasks are being started or replaced, and none has failed or is overdue
+        - `exited`: a task of a Compose service without the key restart has exited with 0, and may be meant to
         - `healthy`: all tasks serve; also a service that is scaled to 0, and a job that runs or has completed
-      enum: [down, degraded, updating, healthy]
+      enum: [down, degraded, updating, exited, healthy]
     Status:
       type: object
       description: Status is the response of GET /satl/v1/status. Each parameter "service" selects a service by name or ID, or else the services of a stack; without one it has all.

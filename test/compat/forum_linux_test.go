@@ -52,11 +52,11 @@ func (n *node) populateForum() {
 	n.script("exec forum-copied-1 busybox touch /own")
 	n.script("stop forum-copied-1")
 
-	// After a minute, the node notes that a service without the key restart is a server. The API does not show that.
+	// After a minute, the node notes that a service without the key restart has lasted. The API does not show that.
 	lasted := func() bool { return exec.Command("grep", "-rqF", `"Lasted":true`, n.path("lib/satl")).Run() == nil }
 	for start := time.Now(); !lasted(); time.Sleep(time.Second) {
 		if testutil.Expired(start, 2*time.Minute) {
-			n.t.Fatal("no task counts as a server")
+			n.t.Fatal("no task has lasted")
 		}
 	}
 }

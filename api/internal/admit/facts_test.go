@@ -42,7 +42,7 @@ func TestMarkOfNoRestartKeyIsNoSetting(t *testing.T) {
 		c.change(shown)
 		service, _ = storeWithPreset(t, shown, service, nil)
 		window := restart.Duration(service.Spec.Task.Restart.Window, 0)
-		if got := policyOf(service).MayComplete; got != c.mayComplete || window != c.window {
+		if got := facts.MayComplete(&service.Spec); got != c.mayComplete || window != c.window {
 			t.Errorf("%s: may complete: %t, window %v", name, got, window)
 		}
 	}

@@ -69,7 +69,7 @@ func (in Input) isComing(tx store.ReadTx, svc *api.Service, known map[string]boo
 	d := Of(other)
 	runs := d.Job && slices.ContainsFunc(other.Tasks, func(t *api.Task) bool { return t.Status.State <= api.TaskStateRunning })
 	arrived := (d.Job || d.Serving > 0) && in.Now.Sub(d.Since) < stepLimit
-	known[svc.ID] = d.State == satl.Updating || d.State == satl.Healthy && (runs || arrived)
+	known[svc.ID] = d.State == satl.Updating || d.State.Settled() && (runs || arrived)
 	return known[svc.ID]
 }
 

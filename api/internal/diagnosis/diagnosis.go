@@ -100,7 +100,7 @@ func Of(in Input) satl.Diagnosis {
 	}
 	for _, s := range slots {
 		count(s)
-		if s.completed {
+		if s.completed && !in.mayBeLostWorker(s.task) {
 			completed++
 		} else {
 			d.Desired++
@@ -140,6 +140,8 @@ func Of(in Input) satl.Diagnosis {
 		d.State, d.Since = satl.Updating, d.Rollout.Started
 	case d.Serving < d.Desired, lacking:
 		d.State, d.Since = satl.Updating, in.startingSince(slots)
+	case completed > 0 && facts.MayComplete(&svc.Spec):
+		d.State, d.Since = satl.Exited, in.healthySince(slots)
 	default:
 		d.State, d.Since = satl.Healthy, in.healthySince(slots)
 	}
@@ -152,10 +154,6 @@ func Of(in Input) satl.Diagnosis {
 	}
 	if d.Problem != nil {
 		d.Problem.Tentative = len(certain) == 0
-	}
-	if d.Stack != "" {
-		in.adviseOnServer(d.Problem)
-		in.adviseOnServer(d.LastFailure)
 	}
 	in.adviseOnOverlap(d.LastFailure)
 	in.adviseOnOverlap(d.Problem)
@@ -286,6 +284,8 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 		return trouble{explain: func() *satl.Problem { return in.about(t, problem(t)) }, since: since}
 	}
 	switch {
+	case s.completed && in.mayBeLostWorker(t):
+		return of(status, in.lostWorker)
 	case s.completed:
 	case interrupted(t):
 		return of(s.failingSince, in.interruption)
@@ -434,6 +434,10 @@ func (in Input) summary(d satl.Diagnosis, completed uint64) string {
 		return fmt.Sprintf("job: %d running, %d completed", d.Desired, completed)
 	case jobrun.Scheduled(&in.Service.Spec) && !in.followsSchedule():
 		return "stopped: its schedule is suspended"
+	case d.State == satl.Exited && d.Desired > 0:
+		return fmt.Sprintf("%d of %d tasks exited with code 0", completed, completed+d.Desired)
+	case d.State == satl.Exited:
+		return "exited with code 0, and is not restarted"
 	case completed > 0 && d.Desired == 0:
 		return "completed"
 	case d.Job && d.Rollout != nil:

@@ -4,7 +4,6 @@ package diagnosis
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
 
@@ -14,13 +13,15 @@ import (
 	"satld/internal/model/traits"
 )
 
-// adviseOnServer says why a server is restarted after exit code 0, although it has no policy for that. p may be nil.
-func (in Input) adviseOnServer(p *satl.Problem) {
-	ended := func(t *api.Task) bool {
-		return t.ID == p.TaskID && t.Status.State == api.TaskStateCompleted && failed(t) && facts.Lasted(t)
-	}
-	if p != nil && p.Kind == satl.Exits && slices.ContainsFunc(in.Tasks, ended) {
-		p.Advice = "It has run for over a minute before, so it is restarted: check what it depends on. If it is meant to end, say so" + in.how(remedy.NoRestart.On())
+// mayBeLostWorker reports whether a completed task has lasted like a worker, and its file does not say whether it is one.
+func (in Input) mayBeLostWorker(t *api.Task) bool {
+	return facts.MayComplete(&in.Service.Spec) && facts.Lasted(t)
+}
+
+func (in Input) lostWorker(*api.Task) *satl.Problem {
+	return &satl.Problem{
+		Kind: satl.Exits, Cause: "has exited with code 0 and is not restarted, although the service has run for over a minute",
+		Advice: "If it is meant to keep running, say so" + in.how(remedy.AlwaysRestart.On()) + " If it is meant to end, say so" + in.how(remedy.NoRestart.On()),
 	}
 }
 

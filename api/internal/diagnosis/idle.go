@@ -10,10 +10,12 @@ import (
 // idle returns satl.Diagnosis.Idle. d.Desired still counts the running tasks of a job.
 func (in Input) idle(d satl.Diagnosis, completed uint64) satl.Idle {
 	switch {
-	case d.State != satl.Healthy, d.Desired > 0:
+	case !d.State.Settled(), d.Desired > 0:
 		return ""
 	case facts.Stopped(&in.Service.Spec):
 		return satl.IdleStopped
+	case d.State == satl.Exited:
+		return satl.IdleExited
 	case completed > 0:
 		return satl.IdleFinished
 	case in.followsSchedule():

@@ -5,10 +5,13 @@ package diagnosis
 import (
 	"slices"
 	"testing"
+	"time"
 
+	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
+	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
 	"satld/internal/model/preset"
 )
@@ -34,11 +37,30 @@ func TestIdle(t *testing.T) {
 			w.Service.Spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnNone}
 			w.task(api.TaskStateCompleted, 60, 50)
 		}, satl.IdleFinished},
+		"it may be a worker": {func(w *world) { exitWithoutRestartKey(w) }, satl.IdleExited},
 	} {
 		w := newWorld()
 		c.make(w)
 		if d := Of(w.Input); d.Idle != c.want {
 			t.Errorf("%s: got %q, want %q (%s: %s)", name, d.Idle, c.want, d.State, d.Summary)
+		}
+	}
+}
+
+// exitWithoutRestartKey makes the service one without the key restart, and returns a task that has exited with 0.
+func exitWithoutRestartKey(w *world) *api.Task {
+	w.Service.Spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnFailure, Window: gogotypes.DurationProto(time.Minute + time.Millisecond)}
+	return w.task(api.TaskStateCompleted, 60, 50)
+}
+
+func TestOneOfTwoWorkersHasExited(t *testing.T) {
+	for lasted, want := range map[string]satl.State{"": satl.Exited, "true": satl.Degraded} {
+		w := newWorld()
+		w.Service.Spec.GetReplicated().Replicas = 2
+		exitWithoutRestartKey(w).Annotations.Labels = map[string]string{facts.LabelLasted: lasted}
+		w.task(api.TaskStateRunning, 60, 50).Slot = 2
+		if d := Of(w.Input); d.State != want || d.Serving != 1 {
+			t.Errorf("lasted %q: %s with %d serving, want %s: %s", lasted, d.State, d.Serving, want, d.Summary)
 		}
 	}
 }

@@ -69,7 +69,7 @@ func (in Input) readUpSince(tx store.ReadTx) map[string]time.Time {
 			continue
 		}
 		other := Input{ServiceView: viewOf(tx, svc, in.Nodes), Now: in.Now}
-		if d := Of(other); d.State == satl.Healthy && (d.Serving > 0 || !slices.ContainsFunc(other.Tasks, jobrun.Active)) {
+		if d := Of(other); d.State.Settled() && (d.Serving > 0 || !slices.ContainsFunc(other.Tasks, jobrun.Active)) {
 			up[name] = d.Since
 		}
 	}

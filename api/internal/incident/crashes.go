@@ -72,7 +72,7 @@ func (j *journal) recordCrashes(d satl.Diagnosis, c crashes) {
 	k := key{f.Subject, topicHealth}
 	last := j.last(k)
 	// It was stopped after its successor had taken over.
-	succeeded := condition.Of(first).Cause == condition.Unhealthy && d.State == satl.Healthy && d.Since.Before(f.Since)
+	succeeded := condition.Of(first).Cause == condition.Unhealthy && d.State.Settled() && d.Since.Before(f.Since)
 	var e *entry
 	switch {
 	case last != nil && last.open():

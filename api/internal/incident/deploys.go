@@ -55,7 +55,7 @@ func (j *journal) newDeploys(tx store.ReadTx, svc *api.Service, d satl.Diagnosis
 			next.end = cmp.Or(history[i+1].Created, j.now)
 		case d.Rollout != nil && d.Rollout.Completed.After(r.Created):
 			next.end = d.Rollout.Completed
-		case d.State == satl.Healthy:
+		case d.State.Settled():
 			next.end = d.Since
 		}
 		all = append(all, next)

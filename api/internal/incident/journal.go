@@ -191,7 +191,7 @@ func (j *journal) endOf(k key, d *satl.Diagnosis, o observation) time.Time {
 		return j.now
 	case k.Topic == topicDeploy, d.State == satl.Updating && d.Serving < d.Desired:
 		return time.Time{}
-	case d.State == satl.Healthy && d.Since.After(o.previous) && d.Since.After(j.last(k).Active.Since) && d.Since.Before(j.now):
+	case d.State.Settled() && d.Since.After(o.previous) && d.Since.After(j.last(k).Active.Since) && d.Since.Before(j.now):
 		return d.Since
 	}
 	return j.now

@@ -51,7 +51,7 @@ func (j *journal) recentReboots(tx store.ReadTx) map[string]reboot {
 
 // recordReboot begins an outage of a service, unless other tasks had taken over before, or it is recorded already.
 func (j *journal) recordReboot(d satl.Diagnosis, r reboot) {
-	missed := d.Serving < d.Desired || d.State == satl.Healthy && d.Since.After(r.at)
+	missed := d.Serving < d.Desired || d.State.Settled() && d.Since.After(r.at)
 	if r.tasks == 0 || d.Job || !missed {
 		return
 	}

@@ -75,7 +75,7 @@ func (r *Recorder) Record(ctx context.Context, s satl.Status, gap Gap) ([]Sighti
 	r.previous, r.settled, r.healthy = s.At, settled, make(map[string]time.Time, len(s.Services))
 	for _, d := range s.Services {
 		r.healthy[d.ID] = o.healthy[d.ID]
-		if d.State == satl.Healthy {
+		if d.State.Settled() {
 			r.healthy[d.ID] = s.At
 		}
 	}

@@ -67,7 +67,7 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 		r.addProof(&c)
 	}
 	if c.Stop == condition.Ended && r.Alone.Unstated {
-		c.Ran = r.ranUntil(r.Finished)
+		c.Ran = max(r.Finished.Sub(r.Started), 1) // 0 would mean that it is unknown
 	}
 	c.NodeShort = r.NodeShort
 	if c.Stop == condition.Live || c.Health == condition.Replaceable {

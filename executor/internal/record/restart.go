@@ -140,17 +140,13 @@ func (a *alone) Assign(t *api.Task) {
 	}
 }
 
-// MayBeServer reports whether the task may complete, and a long run would show that it is a server instead.
-func (r Record) MayBeServer() bool {
-	p := r.Alone.Policy
-	known := r.Alone.Lasted || p != nil && p.Condition == api.RestartOnAny
-	return r.Alone.Unstated && !known
-}
+// MayYetLast reports whether the task may complete, and has not run for longer than a one-time command so far.
+func (r Record) MayYetLast() bool { return r.Alone.Unstated && !r.Alone.Lasted }
 
 // PlanAlone decides whether the policy and the budget of a task that fails now allow a restart, and records when.
 func (r *Record) PlanAlone(now time.Time) bool {
 	p, own := r.Alone.Policy, r.Alone.Own
-	if p == nil || r.Discarded || !r.Alone.restartsAfter(r.ranUntil(now), !r.Failed()) {
+	if p == nil || r.Discarded || !p.Allows(!r.Failed()) {
 		return false
 	}
 	delay := p.Delay
@@ -167,16 +163,3 @@ func (r *Record) PlanAlone(now time.Time) bool {
 	r.Alone.Next, r.RestartAt, r.RestartDelay = own, now.Add(max(delay, electionTime)), 0
 	return true
 }
-
-// restartsAfter reports whether the policy restarts a task that has run for some time.
-func (a alone) restartsAfter(ran time.Duration, completed bool) bool {
-	p := *a.Policy
-	p.MayComplete = a.Unstated // the policy in a record of release 0.6.0 lacks it
-	if a.Lasted {
-		ran = facts.BriefRun
-	}
-	return p.After(ran).Allows(completed)
-}
-
-// ranUntil returns the length of the last run. It is never 0, which would mean that it is unknown.
-func (r Record) ranUntil(end time.Time) time.Duration { return max(end.Sub(r.Started), 1) }

@@ -9,8 +9,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 )
 
-// BriefRun tells a one-time command from a server, in a service that may complete. A task that exits with 0 sooner has
-// completed, as in Docker Compose. Once a task has run for longer, the service is a server, and is always restarted.
+// BriefRun is how long a one-time command usually runs at most. A service that may complete is never restarted after exit
+// code 0. But if one of its tasks has run for longer, it may be a worker, so its end counts as a problem.
 const BriefRun = time.Minute
 
 // windowMark is the mark of Record.MayComplete: the window of the policy on-failure without a limit of attempts.
@@ -63,7 +63,7 @@ func TaskMayComplete(t *api.Task) bool {
 // LabelLasted is the label of a task for Lasted. Package taskstate writes it.
 const LabelLasted = "satl.restart.lasted"
 
-// Lasted reports whether the leader has told a task that its service has turned out to be a server. See BriefRun.
+// Lasted reports whether the leader has told a task that a task of its service has run for longer than BriefRun.
 func Lasted(t *api.Task) bool { return t.Annotations.Labels[LabelLasted] != "" }
 
 // RestartWindow returns what the window of a restart policy means: 0 if it is only a mark.

@@ -43,6 +43,7 @@ const (
 	Replicas
 	ReplicasPerNode
 	NoRestart
+	AlwaysRestart
 	RestartWindow
 	UpdateOrder
 	RollbackOrder
@@ -96,6 +97,7 @@ var spellings = [settingCount]spelling{
 	Replicas:        {flag: "--replicas %s", key: "deploy/replicas", plain: true, rival: "scale"},
 	ReplicasPerNode: {flag: "--replicas-max-per-node %s", key: "deploy/placement/max_replicas_per_node", plain: true},
 	NoRestart:       {flag: "--restart-condition on-failure", key: "restart", value: "no", rival: "deploy.restart_policy"},
+	AlwaysRestart:   {flag: "--restart-condition any", key: "restart", value: "always", plain: true, rival: "deploy.restart_policy"},
 	RestartWindow:   {flag: "--restart-window %s", key: "deploy/restart_policy/window", plain: true},
 	UpdateOrder:     {flag: "--update-order %s", key: "deploy/update_config/order", plain: true},
 	RollbackOrder:   {flag: "--rollback-order %s", key: "deploy/rollback_config/order", plain: true},

@@ -35,8 +35,6 @@ type Policy struct {
 	Backoff   Backoff
 	// PresetBackoff is set if only the preset has chosen the back-off.
 	PresetBackoff bool `json:",omitempty"`
-	// MayComplete is that of the service's facts.Record. See After.
-	MayComplete bool `json:",omitempty"`
 }
 
 // PolicyOf returns the restart policy of a task.
@@ -48,10 +46,6 @@ func PolicyOf(t *api.Task) Policy {
 		return p
 	}
 	p.Delay = Duration(r.Delay, DefaultDelay)
-	p.MayComplete = facts.TaskMayComplete(t)
-	if p.MayComplete && facts.Lasted(t) {
-		p.Condition = api.RestartOnAny
-	}
 	p.Max = r.MaxAttempts
 	p.Window = facts.RestartWindow(Duration(r.Window, 0))
 	if p.Window > 0 {
@@ -63,15 +57,6 @@ func PolicyOf(t *api.Task) Policy {
 // Allows reports whether the policy restarts a task that has completed or failed. It does not look at the budget.
 func (p Policy) Allows(completed bool) bool {
 	return p.Condition == api.RestartOnAny || p.Condition == api.RestartOnFailure && !completed
-}
-
-// After returns the policy for a task that has run for some time. That is 0 if it is unknown.
-func (p Policy) After(ran time.Duration) Policy {
-	brief := ran > 0 && ran < facts.BriefRun
-	if p.MayComplete && !brief {
-		p.Condition = api.RestartOnAny
-	}
-	return p
 }
 
 // Tally counts what is used of a slot's restart budget. Each task hands it to

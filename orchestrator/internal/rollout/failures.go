@@ -239,7 +239,8 @@ func endsServer(s *snapshot.Snapshot, t *snapshot.Task) bool {
 	}
 	// Without a key restart, having kept running is enough in an update that is meant to prevent an outage.
 	guarded := s.Rollout.Config.Action == api.UpdateConfig_ROLLBACK || s.Rollout.Overlaps
-	if !old.WasServer() && (!guarded || !facts.TaskMayComplete(t.Task)) {
+	meantToLast := old.WasServer() || facts.Lasted(t.Task) || t.MayBeBrokenServer() || guarded && facts.TaskMayComplete(t.Task)
+	if !meantToLast {
 		return false
 	}
 	justFailed := !task.FailingSince(old.Task).IsZero() && task.Since(t.Task).Sub(task.StartedAt(old.Task)) < task.StableAfter

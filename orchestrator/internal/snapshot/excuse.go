@@ -10,6 +10,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/model/condition"
+	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 	"satld/internal/model/restart"
 	"satld/internal/model/rolloutstate"
@@ -166,7 +167,7 @@ func (t *Task) runningUpAt(limit time.Time) time.Time {
 		return limit // it has been a migration before
 	case !hasNoClients(t), t.s.Tasks.Any(wasWorker):
 		return since.Add(healthcheck.RequiredGrace) // nothing tells when it is ready
-	case task.RestartsCompleted(t.Task):
+	case mayBeMeantToLast(t):
 		return since.Add(task.StartLimit) // it may be a server that has yet to listen
 	}
 	return since.Add(suspectedMigrationLimit)
@@ -185,7 +186,14 @@ func hasNoClients(t *Task) bool {
 		return true
 	}
 	publishes := t.Endpoint != nil && len(t.Endpoint.Ports) > 0
-	return !t.s.HasPreset() && !publishes && !task.RestartsCompleted(t.Task)
+	return !t.s.HasPreset() && !publishes && !mayBeMeantToLast(t)
+}
+
+// mayBeMeantToLast reports whether neither the restart policy of a task nor a brief run shows that it is meant to end.
+func mayBeMeantToLast(t *Task) bool {
+	ran := condition.Of(t.Task).Ran
+	brief := ran > 0 && ran < facts.BriefRun && !facts.Lasted(t.Task)
+	return task.RestartsCompleted(t.Task) || facts.TaskMayComplete(t.Task) && !brief
 }
 
 // WasServer reports whether a task has passed a probe, or is known to have listened.

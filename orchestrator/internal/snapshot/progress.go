@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/condition"
+	"satld/internal/model/facts"
 	"satld/internal/model/restart"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/util/loop"
@@ -100,15 +101,15 @@ func (sl *Slot) Concluded() bool { return sl.Tasks.Any(concludesRollout) }
 func (sl *Slot) HasCompleted() bool {
 	return !sl.s.Canaries.Holds && sl.Tasks.Any(func(t *Task) bool {
 		ranOnce := t.Status.State == api.TaskStateCompleted && t.State.Rollout.Proven()
-		return ranOnce && concludesRollout(t) && !t.HasOlderSpec() && !mayBeBrokenServer(t)
+		return ranOnce && concludesRollout(t) && !t.HasOlderSpec() && !t.MayBeBrokenServer()
 	})
 }
 
-// mayBeBrokenServer reports whether a completed task may be a server that failed to stay in the foreground: the user has
-// asked for restarts, and its predecessor runs. Stopping that would be an outage.
-func mayBeBrokenServer(t *Task) bool {
-	p := restart.PolicyOf(t.Task)
-	return p.Condition == api.RestartOnFailure && !p.MayComplete && t.Slot.Live.Runs()
+// MayBeBrokenServer reports whether a completed task may be a server that failed to stay in the foreground: the user has
+// asked for restarts or the service has lasted, and its predecessor runs. Stopping that would be an outage.
+func (t *Task) MayBeBrokenServer() bool {
+	meantToLast := !facts.TaskMayComplete(t.Task) || facts.Lasted(t.Task)
+	return restart.PolicyOf(t.Task).Condition == api.RestartOnFailure && meantToLast && t.Slot.Live.Runs()
 }
 
 // concludesRollout reports whether a task gets no successor, and its outcome is that of the present rollout.

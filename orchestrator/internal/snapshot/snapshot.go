@@ -58,7 +58,7 @@ type Snapshot struct {
 	ProbeFit func() facts.Fit
 	// InWaves reports whether the rollout has proven its release, so that further tasks need no window. See pace.go.
 	InWaves func() bool
-	// lasted reports whether the service has turned out to be a server. See facts.BriefRun.
+	// lasted reports whether a task of the service has run for longer than facts.BriefRun.
 	lasted func() bool
 	// lastArrival returns when the dependencies of the service were up, or will be at the latest.
 	lastArrival func() arrival

@@ -126,16 +126,14 @@ func FailingSince(t *api.Task) time.Time {
 }
 
 // RestartsCompleted reports whether a task's policy replaces it even after exit code 0.
-func RestartsCompleted(t *api.Task) bool {
-	return restart.PolicyOf(t).After(condition.Of(t).Ran).Allows(true)
-}
+func RestartsCompleted(t *api.Task) bool { return restart.PolicyOf(t).Allows(true) }
 
 // End returns why the restart policy gives a task that has ended no successor, or NoEnd if it
 // allows one. It does not look at the budget.
 func End(t *api.Task) taskstate.End {
 	p := restart.PolicyOf(t)
 	switch {
-	case p.After(condition.Of(t).Ran).Allows(t.Status.State == api.TaskStateCompleted):
+	case p.Allows(t.Status.State == api.TaskStateCompleted):
 		return taskstate.NoEnd
 	case p.Condition == api.RestartOnNone:
 		return taskstate.NeverRestarted

@@ -68,7 +68,7 @@ func (b *Board) Show(s *progress.Service) {
 func (b *Board) ShowRestored(d *satl.Diagnosis, now time.Time) {
 	row := pendingRow(d)
 	row.Name, row.Since = d.Name, b.began
-	if d.State == satl.Healthy {
+	if d.State.Settled() {
 		row.State, row.Tone, row.Since = string(d.State), display.Good, time.Time{}
 	}
 	if r := d.Rollout; r != nil && !d.Job && (r.State == swarm.UpdateStateRollbackStarted || r.State == swarm.UpdateStateRollbackCompleted) {

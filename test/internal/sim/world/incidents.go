@@ -20,7 +20,7 @@ func misrecorded(recorded []satl.Incident, status satl.Status, messages []satl.N
 		}
 	}
 	for i, in := range recorded {
-		unsettled := func(d satl.Diagnosis) bool { return d.Name == in.Name && (d.State != satl.Healthy || d.Job) }
+		unsettled := func(d satl.Diagnosis) bool { return d.Name == in.Name && (!d.State.Settled() || d.Job) }
 		if in.End.IsZero() && !slices.ContainsFunc(status.Services, unsettled) {
 			return fmt.Sprintf("the incident %q does not end", in.Title)
 		}

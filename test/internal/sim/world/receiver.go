@@ -226,7 +226,7 @@ func (w *world) settleMessages() {
 			return err
 		})
 	}
-	wrong := func(d satl.Diagnosis) bool { return d.State != satl.Healthy || d.Rollout.Paused() }
+	wrong := func(d satl.Diagnosis) bool { return !d.State.Settled() || d.Rollout.Paused() }
 	w.awaitReceiver(lastRecovery, refresh, func() string {
 		for _, d := range status.Services {
 			if d.State.Broken() && !r.explains(d, status.Services) {
