@@ -252,15 +252,26 @@ func (b *backends) awaitConfirmed(ctx context.Context, c *Container) error {
 	}
 	run, cancel := endsWith(ctx, done)
 	defer cancel()
-	err := withTimeout(run, entryTimeout, b.table.Flush)
+	flush := func(ctx context.Context) error {
+		if err := b.table.Flush(ctx); err != nil {
+			return err
+		}
+		return b.flushPorts(ctx, c.id)
+	}
+	err := withTimeout(run, entryTimeout, flush)
 	for errors.Is(err, context.DeadlineExceeded) && run.Err() == nil && b.othersServe(rec) {
 		b.log.with(rec).Error("traffic change still not confirmed; the task stays starting", "err", err)
-		err = withTimeout(run, entryTimeout, b.table.Flush)
+		err = withTimeout(run, entryTimeout, flush)
 	}
 	if err != nil && run.Err() == nil {
 		b.log.with(rec).Error("traffic change still not confirmed; continuing", "err", err)
 	}
 	return ctx.Err()
+}
+
+// flushPorts waits for the sockets of a container's published ports. Those of a long range change after the packet filter.
+func (b *backends) flushPorts(ctx context.Context, id string) error {
+	return optional[portFlusher](b.table).FlushPorts(ctx, id)
 }
 
 func (b *backends) setStage(r Record) {

@@ -36,6 +36,9 @@ type (
 		Availability(service, except string) traffic.Availability
 		HasService(name string) bool
 	}
+	portFlusher interface {
+		FlushPorts(ctx context.Context, containerID string) error
+	}
 	chooser interface {
 		Choice(containerID string) (c condition.Choice, known bool)
 	}
@@ -101,6 +104,7 @@ type (
 
 var (
 	_ table         = (*traffic.Table)(nil)
+	_ portFlusher   = (*traffic.Table)(nil)
 	_ chooser       = (*traffic.Table)(nil)
 	_ ejector       = (*traffic.Table)(nil)
 	_ distinguisher = (*traffic.Table)(nil)
@@ -132,6 +136,7 @@ func optional[T any](part any) T {
 type absent struct{}
 
 func (absent) Flush(context.Context) error                             { return nil }
+func (absent) FlushPorts(context.Context, string) error                { return nil }
 func (absent) Confirm(context.Context) error                           { return nil }
 func (absent) AnnounceStop(context.Context, string) error              { return nil }
 func (absent) SetStage(string, traffic.Stage)                          {}

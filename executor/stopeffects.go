@@ -87,7 +87,9 @@ func (r *run) perform(ctx context.Context, a stop.Action, s stop.State) stop.Eve
 		r.probes.stop(r.c)
 	case stop.Confirm:
 		r.backends.publishStage(r.c)
-		unconfirmed = table.Confirm(ctx)
+		if unconfirmed = table.Confirm(ctx); unconfirmed == nil {
+			unconfirmed = r.backends.flushPorts(ctx, rec.ID)
+		}
 	case stop.Look:
 		return r.look(ctx, rec)
 	case stop.Save:

@@ -177,7 +177,7 @@ func (t *Table) Put(ctx context.Context, b Backend) error {
 	if !wait {
 		return nil
 	}
-	if err := t.progress.wait(ctx, gen); err != nil {
+	if err := t.await(ctx, gen, b.Ports); err != nil {
 		return fmt.Errorf("send traffic to %s: %w", b.Name, err)
 	}
 	return nil
@@ -206,7 +206,7 @@ func (t *Table) Withdraw(ctx context.Context, containerID string) error {
 	if !t.filtered(b) {
 		return nil
 	}
-	if err := t.progress.wait(ctx, gen); err != nil {
+	if err := t.await(ctx, gen, b.Ports); err != nil {
 		return fmt.Errorf("withdraw %s from traffic: %w", b.Name, err)
 	}
 	return nil
@@ -231,13 +231,13 @@ func (t *Table) Remove(ctx context.Context, containerID string) error {
 	if len(r.Ports) == 0 && (!r.choice.Serves() || !t.filtered(r.Backend)) {
 		return nil
 	}
-	if err := t.progress.wait(ctx, gen); err != nil {
+	if err := t.await(ctx, gen, r.Ports); err != nil {
 		return fmt.Errorf("remove %s from traffic: %w", r.Name, err)
 	}
 	return nil
 }
 
-// Flush waits until the packet filter holds all changes so far, or ctx is done.
+// Flush waits until the packet filter holds all changes so far, or ctx is done. It does not wait for a Postponer: see FlushPorts.
 func (t *Table) Flush(ctx context.Context) error { return t.progress.wait(ctx, t.Generation()) }
 
 func (t *Table) logServing(b Backend, serving bool) {

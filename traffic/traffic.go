@@ -140,6 +140,13 @@ type Resumer interface {
 	Resume(ctx context.Context, rules redirect.Rules) error
 }
 
+// Postponer is implemented by a Redirector whose Apply can return before it has changed a long range of ports, so that
+// the changes of other services need not wait for that.
+type Postponer interface {
+	// AwaitPorts waits until some ports are served as the last Apply requires, or ctx is done.
+	AwaitPorts(ctx context.Context, ports []redirect.Port) error
+}
+
 // Watcher is implemented by a Redirector that learns at once when another program removes its rules.
 type Watcher interface {
 	// Watch calls lost whenever the rules may be gone, until ctx ends. lost does not block.

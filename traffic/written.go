@@ -2,7 +2,12 @@
 
 package traffic
 
-import "time"
+import (
+	"context"
+	"time"
+
+	"satld/traffic/redirect"
+)
 
 // lastingOutage is how long writes to the packet filter must fail before the cluster is told, and commands give up.
 const lastingOutage = 30 * time.Second
@@ -21,4 +26,26 @@ func (t *Table) WriteFailure() (lasting bool, err error) {
 	defer t.progress.mu.Unlock()
 	o := t.progress.outages[writing]
 	return o.err != nil && time.Since(o.since) >= lastingOutage, o.err
+}
+
+// FlushPorts waits until the published ports of a container on any node have all changes so far, or ctx is done.
+func (t *Table) FlushPorts(ctx context.Context, containerID string) error {
+	t.mu.Lock()
+	r, gen := t.shown(containerID), t.gen
+	t.mu.Unlock()
+	if r == nil || len(r.Ports) == 0 {
+		return nil
+	}
+	return t.await(ctx, gen, r.Ports)
+}
+
+// await waits until the packet filter holds generation gen, and a Postponer has changed some ports.
+func (t *Table) await(ctx context.Context, gen uint64, ports []redirect.Port) error {
+	if err := t.progress.wait(ctx, gen); err != nil {
+		return err
+	}
+	if p, ok := t.cfg.Redirector.(Postponer); ok {
+		return p.AwaitPorts(ctx, ports)
+	}
+	return nil
 }

@@ -59,6 +59,11 @@ func (r *withForwarder) Resume(ctx context.Context, rules redirect.Rules) error 
 	return r.forwarder.Resume(ctx, rules)
 }
 
+// AwaitPorts implements traffic.Postponer.
+func (r *withForwarder) AwaitPorts(ctx context.Context, ports []redirect.Port) error {
+	return r.forwarder.AwaitPorts(ctx, ports)
+}
+
 // Cut ends the given flows in both. Neither waits for the other.
 func (r *withForwarder) Cut(ctx context.Context, flows []redirect.Flow) error {
 	forwarded := make(chan error, 1)

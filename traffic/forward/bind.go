@@ -17,14 +17,14 @@ func (at place) overlaps(o place) bool { return at.key().Overlaps(o.key()) }
 // bindBeside is bind for a place that may overlap those of our other sockets, as while an update restricts a port
 // to one address. The kernel allows that if all of them have SO_REUSEPORT. They have it only for
 // that moment, because it would also let another program share the port. The caller holds the lock.
-func (f *Forwarder) bindBeside(at place) (int, error) {
+func (f *Forwarder) bindBeside(p *port, at place) (int, error) {
 	fd, err := bind(at, net.ListenConfig{})
 	if !errors.Is(err, syscall.EADDRINUSE) {
 		return fd, err
 	}
 	var others []int
-	for other, s := range f.sockets {
-		if other.overlaps(at) {
+	for a, s := range p.sockets {
+		if p.place(a).overlaps(at) {
 			others = append(others, s.fd)
 		}
 	}

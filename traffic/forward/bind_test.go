@@ -21,8 +21,7 @@ func TestOneAddressBesideAll(t *testing.T) {
 	listening := func(a netip.Addr) bool {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		_, bound := f.sockets[place{"tcp", netip.AddrPortFrom(a, port)}]
-		return bound
+		return f.port(number{"tcp", port}).sockets[a] != nil
 	}
 	must(t, f.Apply(t.Context(), pools(all)))
 	must(t, f.Apply(t.Context(), pools(all, single)))
@@ -30,7 +29,7 @@ func TestOneAddressBesideAll(t *testing.T) {
 		t.Fatalf("not both are served: %v, taken %v", f.Warnings(), f.Taken())
 	}
 	f.mu.Lock()
-	for at, s := range f.sockets {
+	for at, s := range f.port(number{"tcp", port}).sockets {
 		if shared, err := unix.GetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_REUSEPORT); err != nil || shared != 0 {
 			t.Errorf("other programs may share %s (%v)", at, err)
 		}

@@ -13,6 +13,9 @@
 // gets no new connections and keeps the ones it has until its process ends (Cut). A
 // port without endpoints is not listened on, so that connections are refused.
 //
+// A long range has thousands of sockets. Apply leaves them to Run, which changes a few at a time, so that only the
+// service that has the range waits for them (backlog.go).
+//
 // Without a header, containers see the bridge's address as that of the client.
 //
 // The daemon's Forwarder binds the sockets, and passes them with their pools to a Guest in the shim,
@@ -26,6 +29,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -82,29 +86,24 @@ type Forwarder struct {
 	shims Shims // may be nil
 	local *server
 
-	backlog chan struct{} // nudges Run to bind postponed ports
-
-	mu           sync.Mutex // guards what follows
-	pools        map[redirect.Key]*pool
-	published    []redirect.Key    // of IPv4, in the last Apply
-	taken        []redirect.Key    // at the last call of Taken
-	subnets      []redirect.Subnet // of the last Apply
-	applies      uint64            // how many there were
-	addrs        []netip.Addr      // by Config.Addrs; nil before its first success
-	sockets      map[place]socket
-	failures     map[place]error // why there is no socket
-	shim         *net.UnixConn   // to the guest that accepts connections; nil while local does
-	shimFailing  bool            // the last attach did not reach all shims
-	earlierShims bool            // it found those of earlier programs, which may still have connections
-	kept         *os.File        // see Keep; may be nil
+	mu           sync.Mutex     // guards what follows
+	rules        redirect.Rules // the pools and subnets of the last Apply; the lists never change
+	applied      bool           // there was one
+	ports        map[number]*port
+	backlog      backlog
+	taken        []redirect.Key // at the last call of Taken
+	addrs        []netip.Addr   // by Config.Addrs; nil before its first success
+	shim         *net.UnixConn  // to the guest that accepts connections; nil while local does
+	shimFailing  bool           // the last attach did not reach all shims
+	earlierShims bool           // it found those of earlier programs, which may still have connections
+	kept         *os.File       // see Keep; may be nil
 	closed       bool
 }
 
 // New returns a Forwarder. It does not listen before the first Apply.
 func New(cfg Config) *Forwarder {
 	f := &Forwarder{
-		cfg: cfg, log: cmp.Or(cfg.Logger, slog.Default()), pools: map[redirect.Key]*pool{}, sockets: map[place]socket{}, failures: map[place]error{},
-		backlog: make(chan struct{}, 1),
+		cfg: cfg, log: cmp.Or(cfg.Logger, slog.Default()), ports: map[number]*port{}, backlog: backlog{added: make(chan struct{}, 1)},
 	}
 	limit := cmp.Or(cfg.Limit, defaultLimit())
 	f.local = newServer(limit, f.log, func() { f.warnFull(limit) })
@@ -117,10 +116,10 @@ func (f *Forwarder) warnFull(limit int) {
 
 // Apply makes the Forwarder serve exactly the pools of rules. A port that another
 // program uses is no error: it is logged, listed by Warnings and retried by Run.
-// If a container gets hundreds of UDP ports at once, Run binds most of them soon after.
+// If more than 64 ports of one container change, Run changes their sockets soon after: see AwaitPorts.
 func (f *Forwarder) Apply(ctx context.Context, rules redirect.Rules) error {
 	f.mu.Lock()
-	first, noAddrs := f.applies == 0, f.addrs == nil
+	first, noAddrs := !f.applied, f.addrs == nil
 	f.mu.Unlock()
 	if first {
 		f.attach(ctx)
@@ -130,48 +129,27 @@ func (f *Forwarder) Apply(ctx context.Context, rules redirect.Rules) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	rules = rules.Normalise()
-	sameSubnets := slices.Equal(f.subnets, rules.Subnets)
-	f.subnets = rules.Subnets
-	f.applies++
-	changed := make(map[uint16]bool) // published ports
-	var filled []*pool               // see postpone
-	f.published = f.published[:0]
-	for _, p := range rules.Pools {
-		k := p.Key()
-		if !k.IPv6() {
-			f.published = append(f.published, k)
-		}
-		if k.IPv6() && f.cfg.NoIPv6 || !forwardable(k) {
-			continue
-		}
-		own := f.pools[k]
-		if own == nil {
-			own = &pool{key: k}
-			f.pools[k] = own
-		}
-		if own.wanted = f.applies; sameSubnets && own.holds(p) {
-			continue
-		}
-		if !first && k.Proto == "udp" && len(own.given.Endpoints) == 0 && len(p.Endpoints) > 0 {
-			filled = append(filled, own)
-		}
-		own.private = p.Proxied() && rules.Internal(p)
-		own.set(p, p.Proxied() && !own.private)
-		changed[k.Published] = true
+	f.applied = true
+	changed, urgent := f.setPools(rules)
+	if first || noAddrs {
+		changed = f.numbers()
 	}
-	for k, p := range f.pools {
-		if p.wanted != f.applies {
-			delete(f.pools, k)
-			changed[k.Published] = true
-		}
-	}
-	for at := range f.failures {
-		changed[at.Port()] = true
-	}
-	f.postpone(filled)
-	f.listen(func(port uint16) bool { return first || noAddrs || changed[port] })
+	f.listen(urgent)
+	f.listenSoon(changed)
 	return nil
+}
+
+// numbers returns those of all ports; the caller holds the lock.
+func (f *Forwarder) numbers() []number { return slices.Collect(maps.Keys(f.ports)) }
+
+// hasSockets reports whether any port has a socket; the caller holds the lock.
+func (f *Forwarder) hasSockets() bool {
+	for _, p := range f.ports {
+		if len(p.sockets) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 func (f *Forwarder) updateAddrs(ctx context.Context) {
@@ -196,9 +174,11 @@ func (f *Forwarder) updateAddrs(ctx context.Context) {
 func (f *Forwarder) Warnings() (out []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for at, err := range f.failures {
-		if !f.elsewhere(at, err) {
-			out = append(out, warning(at, err))
+	for _, p := range f.ports {
+		for a, err := range p.failures {
+			if at := p.place(a); !p.elsewhere(at, err) {
+				out = append(out, warning(at, err))
+			}
 		}
 	}
 	slices.Sort(out)
@@ -220,7 +200,7 @@ func (f *Forwarder) Cut(ctx context.Context, flows []redirect.Flow) error {
 	if f.local.cut(targets); f.shims == nil {
 		return nil
 	}
-	if err := f.cutInShims(ctx, message{kind: kindCut, Targets: targets}); err != nil {
+	if err := f.cutInShims(ctx, targets); err != nil {
 		return fmt.Errorf("reset forwarded connections in the shim: %w", err)
 	}
 	return nil
@@ -230,7 +210,7 @@ func (f *Forwarder) Cut(ctx context.Context, flows []redirect.Flow) error {
 // watches the shim, until ctx is done. Then it closes all listeners and connections that are
 // not the shim's, and returns nil.
 func (f *Forwarder) Run(ctx context.Context) error {
-	binding := loop.Go(func() { f.runBacklog(ctx) })
+	working := loop.Go(func() { f.runBacklog(ctx) })
 	for retried := time.Now(); loop.Sleep(ctx, checkEvery); {
 		f.check(ctx)
 		if time.Since(retried) >= retryEvery {
@@ -238,14 +218,17 @@ func (f *Forwarder) Run(ctx context.Context) error {
 			retried = time.Now()
 		}
 	}
-	<-binding
+	<-working
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.closed = true
-	for _, s := range f.sockets {
-		s.close()
+	for _, p := range f.ports {
+		for _, s := range p.sockets {
+			s.close()
+		}
+		clear(p.sockets)
 	}
-	clear(f.sockets)
+	f.backlog.advanced.Notify()
 	replace(&f.kept, nil)
 	if f.shim != nil {
 		f.shim.Close()
@@ -258,7 +241,7 @@ func (f *Forwarder) Run(ctx context.Context) error {
 // check replaces a shim that has failed.
 func (f *Forwarder) check(ctx context.Context) {
 	f.mu.Lock()
-	if len(f.sockets) > 0 {
+	if f.hasSockets() {
 		f.tell()
 	}
 	f.mu.Unlock()
@@ -268,9 +251,17 @@ func (f *Forwarder) check(ctx context.Context) {
 func (f *Forwarder) retry(ctx context.Context) {
 	f.updateAddrs(ctx)
 	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.listen(allPorts)
-	if len(f.sockets) == 0 && f.kept != nil {
+	all := f.numbers()
+	if !f.hasSockets() && f.kept != nil {
 		f.tell() // check does not
+	}
+	f.mu.Unlock()
+	for batch := range slices.Chunk(all, batchSize) {
+		if ctx.Err() != nil {
+			return
+		}
+		f.mu.Lock()
+		f.listen(slices.DeleteFunc(batch, f.queued))
+		f.mu.Unlock()
 	}
 }

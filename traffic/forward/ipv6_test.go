@@ -90,8 +90,8 @@ func TestPlacesOfIPv6(t *testing.T) {
 		port := redirect.Port{Proto: "tcp", HostIP: c.host, Published: 8080}
 		must(t, f.Apply(t.Context(), redirect.Rules{Subnets: c.subnets, Pools: []redirect.Pool{{Port: port, Endpoints: []netip.AddrPort{c.endpoint}}}}))
 		var got netip.Addr
-		for at := range f.places(func(uint16) bool { return true }) {
-			got = at.Addr()
+		for a := range f.places(f.port(numberOf(port.Key()))) {
+			got = a
 		}
 		if got != c.want {
 			t.Errorf("%s -> %s (internal: %t): served on %s, want %s", port.Key(), c.endpoint, c.subnets != nil, got, c.want)
@@ -108,7 +108,7 @@ func TestInternalPoolStaysOnLoopback(t *testing.T) {
 	rules := pools(p)
 	rules.Subnets = []redirect.Subnet{{Bridge: "b", Prefix: netip.MustParsePrefix("10.88.0.0/20"), Internal: true}}
 	must(t, f.Apply(t.Context(), rules))
-	if got := f.addrsOf(f.pools[p.Key()]); len(got) != 1 || got[0] != loopback6 {
+	if got := f.addrsOf(f.port(numberOf(p.Key())).pool(p.Key())); len(got) != 1 || got[0] != loopback6 {
 		t.Errorf("served on %v, want ::1 only", got)
 	}
 }

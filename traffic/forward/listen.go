@@ -20,6 +20,8 @@ var (
 	loopback6 = netip.IPv6Loopback()
 )
 
+const dnsPort = 53
+
 // place is where a published port is served.
 type place struct {
 	proto string
@@ -39,37 +41,32 @@ type socket struct {
 
 func (s socket) close() { unix.Close(s.fd) }
 
-func allPorts(uint16) bool { return true }
-
-// forwardable reports whether a pool can have sockets. UDP over IPv4 gets one only where nothing else would serve it, so
-// that a published port 53 leaves 127.0.0.1 to the host's own resolver.
-func forwardable(k redirect.Key) bool {
-	return k.Proto == "tcp" || k.Proto == "udp" && (k.IPv6() || k.HostIP.IsLoopback())
-}
-
-// places returns where to listen on some ports, and for which pool. On an address, a port that is published
+// places returns the addresses on which to listen for a port, and for which pool. On an address, a port that is published
 // there has precedence over one that is published on every address.
-func (f *Forwarder) places(ports func(uint16) bool) map[place]*pool {
-	out := make(map[place]*pool)
+func (f *Forwarder) places(p *port) map[netip.Addr]*pool {
+	if !p.container().IsValid() {
+		return nil
+	}
+	out := make(map[netip.Addr]*pool)
 	for _, anyHost := range []bool{true, false} {
-		for _, p := range f.pools {
-			if p.key.AnyHost() != anyHost || !ports(p.key.Published) {
+		for _, own := range p.pools {
+			if own.key.AnyHost() != anyHost {
 				continue
 			}
-			for _, a := range f.addrsOf(p) {
-				if at := netip.AddrPortFrom(a, p.key.Published); f.cfg.Yields == nil || !f.cfg.Yields(p.key.Proto, at) {
-					out[place{p.key.Proto, at}] = p
+			for _, a := range f.addrsOf(own) {
+				if f.cfg.Yields == nil || !f.cfg.Yields(p.proto, p.place(a).AddrPort) {
+					out[a] = own
 				}
 			}
 		}
 	}
 	// Last, because an empty pool for one address hides the pool for every address.
-	maps.DeleteFunc(out, func(_ place, p *pool) bool { return len(p.given.Endpoints) == 0 })
-	for at := range f.sockets {
+	maps.DeleteFunc(out, func(_ netip.Addr, own *pool) bool { return len(own.given.Endpoints) == 0 })
+	for a := range p.sockets {
 		// A socket on one address stays beside that on all, because closing it would reset the connections in its queue.
-		all := place{at.proto, netip.AddrPortFrom(at.key().OnAnyHost().HostIP, at.Port())}
-		if out[at] == nil && out[all] != nil {
-			out[at] = out[all]
+		all := p.place(a).key().OnAnyHost().HostIP
+		if out[a] == nil && out[all] != nil {
+			out[a] = out[all]
 		}
 	}
 	return out
@@ -96,66 +93,81 @@ func (f *Forwarder) addrsOf(p *pool) (out []netip.Addr) {
 
 // resolves reports whether satld's own resolver has a port on an address, as it does on the gateways of the networks.
 func (f *Forwarder) resolves(a netip.Addr, port uint16) bool {
-	const dns = 53
-	return port == dns && slices.ContainsFunc(f.subnets, func(s redirect.Subnet) bool { return s.Gateway() == a })
+	return port == dnsPort && slices.ContainsFunc(f.rules.Subnets, func(s redirect.Subnet) bool { return s.Gateway() == a })
 }
 
 // listen opens, updates and closes the sockets on some ports as the pools require; the caller holds the lock.
 // Before the first Apply, it keeps those of the last daemon.
-func (f *Forwarder) listen(ports func(uint16) bool) {
-	if f.closed || f.applies == 0 {
+func (f *Forwarder) listen(ports []number) {
+	if f.closed || !f.applied {
 		return
 	}
-	wanted := f.places(ports)
-	var stops, serves []message
-	maps.DeleteFunc(f.failures, func(at place, _ error) bool { return ports(at.Port()) && wanted[at] == nil })
-	for at, p := range wanted {
-		s, bound := f.sockets[at]
-		if !bound && p.postponed {
+	var changes []message
+	for _, n := range ports {
+		p := f.ports[n]
+		if p == nil {
 			continue
 		}
-		if !bound {
-			var err error
-			if s.fd, err = f.bindBeside(at); err != nil {
-				f.fail(at, err)
-				continue
-			}
-		}
-		if f.failures[at] != nil {
-			f.log.Info("serving published port on this address again", "addr", at.String())
-			delete(f.failures, at)
-		}
-		if !s.pool.Equal(p.given) {
-			s.pool = p.given
-			f.sockets[at] = s
-			serves = append(serves, serveMessage(at, s))
+		changes, p.queued = append(changes, f.updateSockets(p)...), false
+		if p.unused() {
+			delete(f.ports, n)
 		}
 	}
-	// Last, because a new socket may take over the clients of an old one.
-	for at, s := range f.sockets {
-		if ports(at.Port()) && wanted[at] == nil {
-			s.close()
-			delete(f.sockets, at)
-			stops = append(stops, message{kind: kindStop, Proto: at.proto, Addr: at.AddrPort})
-		}
-	}
-	if changes := append(serves, stops...); len(changes) > 0 {
+	if len(changes) > 0 {
 		f.tell(changes...)
 	}
 }
 
+// updateSockets is listen for one port. It returns what the server must be told.
+func (f *Forwarder) updateSockets(p *port) (changes []message) {
+	wanted := f.places(p)
+	maps.DeleteFunc(p.failures, func(a netip.Addr, _ error) bool { return wanted[a] == nil })
+	for a, own := range wanted {
+		at := p.place(a)
+		if p.sockets[a] == nil {
+			fd, err := f.bindBeside(p, at)
+			if err != nil {
+				f.fail(p, at, err)
+				continue
+			}
+			p.addSocket(a, &socket{fd: fd})
+		}
+		if p.failures[a] != nil {
+			f.log.Info("serving published port on this address again", "addr", at.String())
+			delete(p.failures, a)
+		}
+		if s := p.sockets[a]; !s.pool.Equal(own.given) {
+			s.pool = own.given
+			changes = append(changes, serveMessage(at, *s))
+		}
+	}
+	// Last, because a new socket may take over the clients of an old one.
+	for a, s := range p.sockets {
+		if wanted[a] == nil {
+			s.close()
+			delete(p.sockets, a)
+			changes = append(changes, message{kind: kindStop, Proto: p.proto, Addr: p.place(a).AddrPort})
+		}
+	}
+	return changes
+}
+
 // fail records why a place is not served; the caller holds the lock.
-func (f *Forwarder) fail(at place, err error) {
-	if isNew := f.failures[at] == nil || f.failures[at].Error() != err.Error(); isNew && !f.elsewhere(at, err) {
+func (f *Forwarder) fail(p *port, at place, err error) {
+	before := p.failures[at.Addr()]
+	if isNew := before == nil || before.Error() != err.Error(); isNew && !p.elsewhere(at, err) {
 		f.log.Warn(warning(at, err))
 	}
-	f.failures[at] = err
+	if p.failures == nil {
+		p.failures = make(map[netip.Addr]error)
+	}
+	p.failures[at.Addr()] = err
 }
 
 // elsewhere reports whether a bind has failed because a port is published on an address that the host lacks. In a
-// cluster, all nodes but one do. The caller holds the lock.
-func (f *Forwarder) elsewhere(at place, err error) bool {
-	return errors.Is(err, syscall.EADDRNOTAVAIL) && !at.Addr().IsLoopback() && f.pools[at.key()] != nil
+// cluster, all nodes but one do.
+func (p *port) elsewhere(at place, err error) bool {
+	return errors.Is(err, syscall.EADDRNOTAVAIL) && !at.Addr().IsLoopback() && p.pool(at.key()) != nil
 }
 
 // warning explains why a published port is not served.

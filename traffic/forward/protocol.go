@@ -47,6 +47,7 @@ func serveMessage(at place, s socket) message {
 }
 
 func (m message) place() place   { return place{m.Proto, m.Addr} }
+func (m message) number() number { return number{m.Proto, m.Addr.Port()} }
 func (m message) socket() socket { return socket{m.fds[0], m.Pool} }
 func (m message) close()         { fdmsg.Message{FDs: m.fds}.Close() }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 
 	"satld/traffic/redirect"
 )
@@ -26,7 +27,7 @@ func (f *Forwarder) UseShims(shims Shims) { f.shims = shims }
 func (f *Forwarder) Resume(ctx context.Context, rules redirect.Rules) error {
 	f.attach(ctx)
 	f.mu.Lock()
-	inherited := len(f.sockets) > 0
+	inherited := f.hasSockets()
 	f.mu.Unlock()
 	if inherited {
 		return nil
@@ -48,19 +49,28 @@ func dialAll(ctx context.Context, shims Shims) (current *net.UnixConn, earlier [
 	return shims.DialPorts(ctx)
 }
 
+// cutBatch is how many targets one kindCut has. The lock is held until the shim has decoded them.
+const cutBatch = 256
+
 // cutInShims has all shims act on kindCut. Usually there is only one, to which the Forwarder is connected.
-func (f *Forwarder) cutInShims(ctx context.Context, cut message) error {
+func (f *Forwarder) cutInShims(ctx context.Context, targets []target) error {
+	for batch := range slices.Chunk(targets, cutBatch) {
+		if !f.tellOnlyShim(message{kind: kindCut, Targets: batch}) {
+			return callAll(ctx, f.shims, message{kind: kindCut, Targets: targets})
+		}
+	}
+	return nil
+}
+
+// tellOnlyShim has the shim act on a message, and reports whether it did and there is no other shim.
+func (f *Forwarder) tellOnlyShim(m message) bool {
 	f.mu.Lock()
-	done := f.shim != nil && !f.shimFailing && !f.earlierShims
-	if done {
-		f.tell(cut)
-		done = f.shim != nil
+	defer f.mu.Unlock()
+	if f.shim == nil || f.shimFailing || f.earlierShims {
+		return false
 	}
-	f.mu.Unlock()
-	if done {
-		return nil
-	}
-	return callAll(ctx, f.shims, cut)
+	f.tell(m)
+	return f.shim != nil
 }
 
 // callAll has all shims act on a message.
@@ -129,7 +139,7 @@ func (f *Forwarder) handOver(current *net.UnixConn, earlier []*net.UnixConn) (er
 		_, err := call(c, message{kind: kindRetire})
 		errs = errors.Join(errs, err)
 	}
-	f.listen(allPorts) // a shim that hung may have had outdated sockets
+	f.listenSoon(f.numbers()) // a shim that hung may have had outdated sockets
 	return errs
 }
 
@@ -137,8 +147,9 @@ func (f *Forwarder) handOver(current *net.UnixConn, earlier []*net.UnixConn) (er
 func (f *Forwarder) fetch(c *net.UnixConn) error {
 	answers, err := call(c, message{kind: kindFetch})
 	for _, m := range answers {
-		if _, known := f.sockets[m.place()]; m.kind == kindServe && !known {
-			f.sockets[m.place()] = m.socket()
+		if m.kind == kindServe && f.port(m.number()).sockets[m.Addr.Addr()] == nil {
+			s := m.socket()
+			f.port(m.number()).addSocket(m.Addr.Addr(), &s)
 		} else if m.kind == kindKeep && f.kept == nil {
 			f.kept = fileOf(m.fds[0])
 		} else {
@@ -149,8 +160,10 @@ func (f *Forwarder) fetch(c *net.UnixConn) error {
 }
 
 func (f *Forwarder) serveAll() (messages []message) {
-	for at, s := range f.sockets {
-		messages = append(messages, serveMessage(at, s))
+	for _, p := range f.ports {
+		for a, s := range p.sockets {
+			messages = append(messages, serveMessage(p.place(a), *s))
+		}
 	}
 	return messages
 }
@@ -171,8 +184,9 @@ func (f *Forwarder) tell(messages ...message) {
 		if m.kind == kindStop {
 			f.local.stop(m.place())
 		} else if err := f.local.serve(m.place(), m.socket()); err != nil {
-			f.fail(m.place(), err)
-			delete(f.sockets, m.place())
+			p := f.port(m.number())
+			f.fail(p, m.place(), err)
+			delete(p.sockets, m.Addr.Addr())
 			m.close()
 		}
 	}
@@ -180,7 +194,7 @@ func (f *Forwarder) tell(messages ...message) {
 
 // detach accepts connections in place of a shim that has failed; the caller holds the lock.
 func (f *Forwarder) detach(why error) {
-	if len(f.sockets) > 0 && !f.shimFailing {
+	if f.hasSockets() && !f.shimFailing {
 		f.log.Warn("shim does not forward published ports; satld does until it is back", "err", why)
 	}
 	f.shim.Close()

@@ -20,24 +20,16 @@ const mostTaken = 32
 // A port stays among them for as long as that lasts, because a service without tasks has no pool.
 func (f *Forwarder) Taken() (ports []string) {
 	f.mu.Lock()
-	own, refused := make(map[uint16][]redirect.Key), make(map[uint16][]redirect.Key)
-	for at := range f.sockets {
-		own[at.Port()] = append(own[at.Port()], at.key())
-	}
-	for at, err := range f.failures {
-		if errors.Is(err, syscall.EADDRINUSE) {
-			refused[at.Port()] = append(refused[at.Port()], at.key())
+	candidates, pools := slices.Clone(f.taken), f.rules.Pools
+	f.mu.Unlock()
+	for _, p := range pools {
+		if k := p.Key(); !k.IPv6() {
+			candidates = append(candidates, k)
 		}
 	}
-	candidates := slices.Concat(f.taken, f.published)
-	f.mu.Unlock()
 	var taken []redirect.Key
 	for _, k := range candidates {
-		if len(taken) == mostTaken || slices.Contains(taken, k) {
-			continue
-		}
-		holds := slices.ContainsFunc(own[k.Published], func(held redirect.Key) bool { return excludes(held, k) })
-		if slices.ContainsFunc(refused[k.Published], k.Overlaps) || !holds && f.othersUse(k) {
+		if len(taken) < mostTaken && !slices.Contains(taken, k) && f.othersUse(k) {
 			taken, ports = append(taken, k), append(ports, k.String())
 		}
 	}
@@ -59,15 +51,21 @@ func excludes(held, k redirect.Key) bool {
 func (f *Forwarder) othersUse(k redirect.Key) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !inUse(k) {
-		return false
+	p := f.ports[numberOf(k)]
+	if p == nil {
+		return inUse(k)
 	}
-	for at := range f.sockets {
-		if excludes(at.key(), k) {
-			return false // it has just been bound
+	for a, err := range p.failures {
+		if errors.Is(err, syscall.EADDRINUSE) && p.place(a).key().Overlaps(k) {
+			return true
 		}
 	}
-	return true
+	for a := range p.sockets {
+		if excludes(p.place(a).key(), k) {
+			return false
+		}
+	}
+	return inUse(k)
 }
 
 // inUse reports whether a port of IPv4 cannot be bound. It does not listen, so it takes no connection.

@@ -31,6 +31,7 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/util/loop"
 	"satld/network/senders"
+	"satld/swarmspec"
 	"satld/traffic"
 )
 
@@ -305,7 +306,15 @@ type flusher interface {
 	Health() error
 }
 
-var _ flusher = (*traffic.Table)(nil)
+// portFlusher is implemented by a Traffic that changes a long range of ports after its packet filter.
+type portFlusher interface {
+	FlushPorts(ctx context.Context, containerID string) error
+}
+
+var (
+	_ flusher     = (*traffic.Table)(nil)
+	_ portFlusher = (*traffic.Table)(nil)
+)
 
 // brokenFilterWait is how long a receipt waits for a packet filter that fails, and is not just slow.
 // Such a node would otherwise hold up every stop in the cluster.
@@ -344,7 +353,11 @@ func (t *Exchange) applyReport(ctx context.Context, caller string, r peers.Repor
 	if err := t.Observer.Receive(ctx, caller, r); err != nil {
 		return peers.Receipt{}, err
 	}
-	return t.receipt(ctx, r)
+	receipt, err := t.receipt(ctx, r)
+	if table, ok := t.Table.(portFlusher); ok && err == nil {
+		err = flushStopping(ctx, table, r)
+	}
+	return receipt, err
 }
 
 // receipt returns the receipt for a report that the table has, once the packet filter holds it.
@@ -354,6 +367,18 @@ func (t *Exchange) receipt(ctx context.Context, r peers.Report) (receipt peers.R
 		err = flush(ctx, table)
 	}
 	return receipt, err
+}
+
+// flushStopping waits until no port leads to a task that a report has withdrawn for its stop.
+func flushStopping(ctx context.Context, table portFlusher, r peers.Report) error {
+	ctx, cancel := context.WithTimeout(ctx, brokenFilterWait)
+	defer cancel()
+	for taskID := range r.Stages {
+		if err := table.FlushPorts(ctx, swarmspec.ContainerID(taskID)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // flush waits for a packet filter for as long as it works.

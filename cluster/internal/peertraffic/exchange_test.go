@@ -5,9 +5,14 @@ package peertraffic
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"satld/cluster/peers"
+	"satld/swarmspec"
+	"satld/traffic"
 )
 
 // slowFilter is a packet filter that is written after a minute.
@@ -36,4 +41,23 @@ func TestFlushGivesUpOnBrokenFilter(t *testing.T) {
 			}
 		}
 	})
+}
+
+// flushedPorts records the containers whose ports were waited for.
+type flushedPorts []string
+
+func (f *flushedPorts) FlushPorts(_ context.Context, containerID string) error {
+	*f = append(*f, containerID)
+	return nil
+}
+
+func TestReceiptWaitsForThePortsOfStoppingTasksOnly(t *testing.T) {
+	report := peers.Report{
+		Tasks:  map[string]peers.State{"old": peers.Serving, "other": peers.Serving},
+		Stages: map[string]traffic.Stage{"old": traffic.Draining},
+	}
+	var flushed flushedPorts
+	if err := flushStopping(t.Context(), &flushed, report); err != nil || !slices.Equal(flushed, flushedPorts{swarmspec.ContainerID("old")}) {
+		t.Errorf("waited for %v: %v", flushed, err)
+	}
 }
