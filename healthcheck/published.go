@@ -79,16 +79,38 @@ type PublishedPort struct {
 	Proto     string // "" is tcp
 }
 
-// PublishedText formats ports as Docker does: "8080->80/tcp,8443->443/tcp". A
+// PublishedText formats ports as Docker does: "8080->80/tcp,5000-5009->6000-6009/udp". A
 // port that is not chosen yet is "*".
 func PublishedText(ports []PublishedPort) string {
-	texts := make([]string, len(ports))
-	for i, p := range ports {
-		published := "*"
-		if p.Published != 0 {
-			published = fmt.Sprint(p.Published)
+	var texts []string
+	for len(ports) > 0 {
+		n := 1
+		for n < len(ports) && ports[n-1].precedes(ports[n]) {
+			n++
 		}
-		texts[i] = fmt.Sprintf("%s->%d/%s", published, p.Target, cmp.Or(p.Proto, "tcp"))
+		first, last := ports[0], ports[n-1]
+		published := "*"
+		if first.Published != 0 {
+			published = rangeText(first.Published, last.Published)
+		}
+		texts = append(texts, fmt.Sprintf("%s->%s/%s", published, rangeText(first.Target, last.Target), cmp.Or(first.Proto, "tcp")))
+		ports = ports[n:]
 	}
 	return strings.Join(texts, ",")
+}
+
+// precedes reports whether next continues a range after p.
+func (p PublishedPort) precedes(next PublishedPort) bool {
+	if p.Published != 0 {
+		p.Published++
+	}
+	p.Target++
+	return p == next
+}
+
+func rangeText(first, last uint32) string {
+	if first == last {
+		return fmt.Sprint(first)
+	}
+	return fmt.Sprintf("%d-%d", first, last)
 }

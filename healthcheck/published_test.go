@@ -58,8 +58,14 @@ func TestTightenPublished(t *testing.T) {
 }
 
 func TestPublishedText(t *testing.T) {
-	got := PublishedText([]PublishedPort{{8080, 80, ""}, {53, 5353, "udp"}, {0, 443, "tcp"}})
-	if want := "8080->80/tcp,53->5353/udp,*->443/tcp"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+	for want, ports := range map[string][]PublishedPort{
+		"8080->80/tcp,53->5353/udp,*->443/tcp": {{8080, 80, ""}, {53, 5353, "udp"}, {0, 443, "tcp"}},
+		"5000-5002->6000-6002/udp,80->80/tcp":  {{5000, 6000, "udp"}, {5001, 6001, "udp"}, {5002, 6002, "udp"}, {80, 80, ""}},
+		"80->80/tcp,81->81/udp,82->81/udp":     {{80, 80, ""}, {81, 81, "udp"}, {82, 81, "udp"}},
+		"*->80-81/tcp,1->82/tcp":               {{0, 80, ""}, {0, 81, ""}, {1, 82, ""}},
+	} {
+		if got := PublishedText(ports); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
 	}
 }
