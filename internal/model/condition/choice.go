@@ -2,7 +2,10 @@
 
 package condition
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Choice is what Pick has decided about a task.
 type Choice struct {
@@ -15,10 +18,10 @@ type Choice struct {
 	Replaced bool
 	// BesideCalm is set if the task shows signs of load, and an endpoint that passes shows none.
 	BesideCalm bool
-	// Yields has the pools in which an endpoint gives way to better tasks. It is usually nil, because tasks
+	// Yields has the sorted pools in which an endpoint gives way to better tasks. It is usually nil, because tasks
 	// differ in their pools only if they have different versions or closed ports.
 	Yields []Pool
-	// Keeps has the pools in which a task stays although it is left out, because they have no other.
+	// Keeps has the sorted pools in which a task stays although it is left out, because they have no other.
 	Keeps []Pool
 }
 
@@ -31,16 +34,31 @@ func (c Choice) Equal(o Choice) bool {
 
 // In reports whether one of the task's pools leads to it.
 func (c Choice) In(p Pool) bool {
-	if slices.Contains(c.Yields, p) {
+	if hasPool(c.Yields, p) {
 		return false
 	}
-	if slices.Contains(c.Keeps, p) {
+	if hasPool(c.Keeps, p) {
 		return true
 	}
 	if p.NetworkID != "" {
 		return c.Named()
 	}
 	return c.Picked()
+}
+
+// sortPools sorts pools in place, for hasPool. A task with a range of ports has thousands.
+func sortPools(pools []Pool) []Pool {
+	slices.SortFunc(pools, Pool.compare)
+	return pools
+}
+
+func hasPool(sorted []Pool, p Pool) bool {
+	_, found := slices.BinarySearchFunc(sorted, p, Pool.compare)
+	return found
+}
+
+func (p Pool) compare(o Pool) int {
+	return cmp.Or(cmp.Compare(p.NetworkID, o.NetworkID), cmp.Compare(p.Proto, o.Proto), p.Port.Compare(o.Port))
 }
 
 // Picked reports whether the task is an endpoint of its service, also behind the published ports that it does not yield.

@@ -56,26 +56,31 @@ func preferSuccessors(tasks []Candidate, choices []Choice) {
 		if old < 0 || !choices[old].Picked() {
 			continue
 		}
-		pools := successor.Member.Pools()
+		pools := sortPools(slices.Clone(successor.Member.Pools()))
 		choices[old].giveWay(tasks[old], ReasonSucceeded, func(p Pool) bool {
-			return slices.Contains(pools, p) && choices[next].In(p) && !successor.Closed.Has(p)
+			return hasPool(pools, p) && choices[next].In(p) && !successor.Closed.Has(p)
 		})
 	}
 }
 
 // giveWay takes an endpoint out of some of its pools. If none is left, it is out for a reason.
 func (c *Choice) giveWay(t Candidate, why Reason, yields func(Pool) bool) {
-	stays, yielded := false, false
+	var yielded []Pool
+	stays := false
 	for _, p := range t.Member.Pools() {
 		switch {
 		case !c.In(p):
 		case yields(p):
-			c.Yields, yielded = append(c.Yields, p), true
+			yielded = append(yielded, p)
 		default:
 			stays = true
 		}
 	}
-	if yielded && !stays {
+	switch {
+	case len(yielded) == 0:
+	case stays:
+		c.Yields = sortPools(append(c.Yields, yielded...))
+	default:
 		c.Reason, c.Yields = why, nil
 	}
 }

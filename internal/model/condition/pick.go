@@ -185,7 +185,7 @@ func keepBest(tasks []Candidate, choices []Choice) {
 			choices[i].Reason = reason
 			continue
 		}
-		choices[i].Yields = covered
+		choices[i].Yields = sortPools(covered)
 		for _, p := range pools {
 			if _, kept := keeper[p]; !kept {
 				keeper[p] = i
@@ -353,7 +353,7 @@ func fillEmptyPools(tasks []Candidate, choices []Choice) {
 	}
 	for i, t := range tasks {
 		if choices[i].resting() {
-			choices[i].Keeps = slices.DeleteFunc(slices.Clone(t.Member.Pools()), func(p Pool) bool { return served[p] })
+			choices[i].Keeps = sortPools(slices.DeleteFunc(slices.Clone(t.Member.Pools()), func(p Pool) bool { return served[p] }))
 		}
 	}
 }
