@@ -35,7 +35,21 @@ type runningCut struct {
 	done           chan error
 	rules          redirect.Rules // at its start
 	pending, again []redirect.Flow
-	virtual        bool // it has the flow for virtual addresses
+}
+
+// harms reports whether the cut would hit the connections of an endpoint that rules add.
+func (r *runningCut) harms(rules redirect.Rules) bool {
+	gained, revived := gainingPorts(r.rules, rules), revives(r.rules, rules)
+	harms := func(f redirect.Flow) bool {
+		switch {
+		case f.Virtual != nil:
+			return revived
+		case f.Lost.IsValid():
+			return len(gained) > 0
+		}
+		return gained[spanOf(f.Key)]
+	}
+	return (revived || len(gained) > 0) && (slices.ContainsFunc(r.pending, harms) || slices.ContainsFunc(r.again, harms))
 }
 
 // done returns a channel with the result of the running Cut.
@@ -51,28 +65,27 @@ func (c *cutter) start(ctx context.Context, rules redirect.Rules, now time.Time)
 	if c.running != nil || len(c.pending)+len(c.again) == 0 || now.Before(c.retryAt) {
 		return
 	}
-	flows := refresh(slices.Concat(c.pending, c.again), rules)
-	for i := range flows {
-		flows[i].Again = len(c.pending) == 0
-	}
 	ctx, cancel := context.WithCancel(ctx)
 	run := &runningCut{cancel: cancel, done: make(chan error, 1), rules: rules, pending: c.pending, again: c.again}
 	c.running, c.pending, c.again = run, nil, nil
-	run.virtual = len(flows) > 0 && flows[0].Virtual != nil
 	go func() {
+		flows := refresh(slices.Concat(run.pending, run.again), rules)
+		for i := range flows {
+			flows[i].Again = len(run.pending) == 0
+		}
 		err := c.table.cfg.Redirector.Cut(ctx, flows)
-		if run.virtual && c.table.cfg.Addresses != nil {
+		if virtual := len(flows) > 0 && flows[0].Virtual != nil; virtual && c.table.cfg.Addresses != nil {
 			c.table.cfg.Addresses.Used(flows[0].Virtual.Used())
 		}
 		run.done <- err
 	}()
 }
 
-// yield must be called before rules are written. If they have a new endpoint, it
+// yield must be called before rules are written. If they have a new endpoint on one of its ports, it
 // stops the running Cut, which does not know that endpoint and would cut its
 // connections too. The flows of that Cut become pending again.
 func (c *cutter) yield(rules redirect.Rules) {
-	if c.running == nil || !addsEndpoint(c.running.rules, rules) && (!c.running.virtual || !revives(c.running.rules, rules)) {
+	if c.running == nil || !c.running.harms(rules) {
 		return
 	}
 	c.running.cancel()

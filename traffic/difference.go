@@ -30,14 +30,23 @@ func (d *difference[T]) apply(list []T, compare func(a, b T) int) []T {
 	out := make([]T, 0, len(list)-len(drop)+len(add))
 	for len(drop)+len(add) > 0 {
 		if len(add) == 0 || len(drop) > 0 && compare(drop[0], add[0]) <= 0 {
-			i, _ := slices.BinarySearchFunc(list, drop[0], compare)
+			i := position(list, drop[0], compare)
 			out, list, drop = append(out, list[:i]...), list[i+1:], drop[1:]
 		} else {
-			i, _ := slices.BinarySearchFunc(list, add[0], compare)
+			i := position(list, add[0], compare)
 			out, list, add = append(append(out, list[:i]...), add[0]), list[i:], add[1:]
 		}
 	}
 	return append(out, list...)
+}
+
+// position returns where an item belongs in a sorted list. For all but the first port of a range, that is its start.
+func position[T any](list []T, item T, compare func(a, b T) int) int {
+	if len(list) == 0 || compare(list[0], item) >= 0 {
+		return 0
+	}
+	i, _ := slices.BinarySearchFunc(list, item, compare)
+	return i
 }
 
 // applyAddrs is apply for addresses. It returns list itself if the same ones leave and enter.

@@ -3,7 +3,8 @@
 package traffic
 
 import (
-	"maps"
+	"cmp"
+	"iter"
 	"net/netip"
 	"slices"
 
@@ -15,72 +16,67 @@ import (
 // the rules has changed. If the old rules are unknown (nil), all pools count as
 // changed. refresh must be called next: it fills in which connections to keep.
 func staleFlows(old *redirect.Rules, now redirect.Rules) []redirect.Flow {
-	was, is := redirect.Rules{}, now
+	var was []redirect.Pool
 	if old != nil {
-		was, is = redirect.Differing(*old, now)
-	}
-	before := make(map[redirect.Key][]netip.AddrPort)
-	changed, filled := make(map[redirect.Key]bool), make(map[redirect.Key]bool)
-	for _, p := range was.Pools {
-		before[p.Key()] = p.Endpoints
-		changed[p.Key()] = true
-	}
-	for _, p := range is.Pools {
-		endpoints, existed := before[p.Key()]
-		filled[p.Key()] = p.Proto == "tcp" && existed && len(endpoints) == 0 && len(p.Endpoints) > 0
-		changed[p.Key()] = !existed || !slices.Equal(endpoints, p.Endpoints)
-		if old != nil && p.Proto != "udp" {
-			// Only these can have connections to cut, and each Cut walks all that the host has.
-			changed[p.Key()] = len(missing(endpoints, p.Endpoints)) > 0 || filled[p.Key()]
-		}
+		was = old.Pools
 	}
 	var flows []redirect.Flow
-	pools := indexPools(now, is.Pools, was.Pools)
-	for _, k := range slices.SortedFunc(maps.Keys(changed), redirect.Key.Compare) {
-		if !changed[k] {
+	pools := indexPools(now.Pools)
+	for before, after := range differingPools(was, now.Pools) {
+		flow := redirect.Flow{Key: cmp.Or(before, after).Key()}
+		var had []netip.AddrPort
+		if before != nil {
+			had = before.Endpoints
+		}
+		changed := before == nil || after == nil || !slices.Equal(had, after.Endpoints)
+		if after != nil && old != nil && flow.Proto != "udp" {
+			// Only these can have connections to cut, and each Cut walks all that the host has.
+			flow.Filled = flow.Proto == "tcp" && before != nil && len(had) == 0 && len(after.Endpoints) > 0
+			changed = flow.Filled || len(missing(had, after.Endpoints)) > 0
+		}
+		if !changed {
 			continue
 		}
-		flow := redirect.Flow{Key: k, Filled: filled[k]}
-		if old != nil && k.Proto == "udp" {
-			flow.Joined = missing(pools.endpoints(k), before[k])
+		if old != nil && flow.Proto == "udp" {
+			flow.Joined = missing(pools.endpoints(flow.Key), had)
 		}
 		flows = append(flows, flow)
 	}
 	return flows
 }
 
-// poolsByPort has the pools on some published ports, so that a change of many ports does not read all pools for each.
-type poolsByPort map[uint16][]redirect.Pool
-
-// indexPools returns the pools of rules that share a published port with any of the changed ones.
-func indexPools(rules redirect.Rules, changed ...[]redirect.Pool) poolsByPort {
-	pools := poolsByPort{}
-	for _, list := range changed {
-		for _, p := range list {
-			pools[p.Published] = nil
+// differingPools yields the pools with each key on which two sorted lists differ, in order. One of them is nil if its
+// list lacks the key. Unlike redirect.Differing, it copies none.
+func differingPools(a, b []redirect.Pool) iter.Seq2[*redirect.Pool, *redirect.Pool] {
+	return func(yield func(inA, inB *redirect.Pool) bool) {
+		for !redirect.Identical(a, b) {
+			order := compareBool(len(a) == 0, len(b) == 0)
+			if order == 0 && a[0].Equal(b[0]) {
+				a, b = a[1:], b[1:]
+				continue
+			}
+			if order == 0 {
+				order = a[0].Compare(b[0])
+			}
+			var inA, inB *redirect.Pool
+			if order <= 0 {
+				inA, a = &a[0], a[1:]
+			}
+			if order >= 0 {
+				inB, b = &b[0], b[1:]
+			}
+			if !yield(inA, inB) {
+				return
+			}
 		}
 	}
-	pools.fill(rules)
-	return pools
-}
-
-// fill adds the pools on those ports that are already keys.
-func (x poolsByPort) fill(rules redirect.Rules) {
-	for _, p := range rules.Pools {
-		if others, wanted := x[p.Published]; wanted {
-			x[p.Published] = append(others, p)
-		}
-	}
-}
-
-// endpoints is redirect.Rules.Endpoints for one of the ports.
-func (x poolsByPort) endpoints(k redirect.Key) []netip.AddrPort {
-	return redirect.Rules{Pools: x[k.Published]}.Endpoints(k)
 }
 
 // missing returns the endpoints of a list that another one lacks.
 func missing(list, other []netip.AddrPort) (out []netip.AddrPort) {
-	other = slices.SortedFunc(slices.Values(other), netip.AddrPort.Compare)
+	if !slices.IsSortedFunc(other, netip.AddrPort.Compare) {
+		other = slices.SortedFunc(slices.Values(other), netip.AddrPort.Compare)
+	}
 	for _, e := range list {
 		if _, found := slices.BinarySearchFunc(other, e, netip.AddrPort.Compare); !found {
 			out = append(out, e)
@@ -100,7 +96,7 @@ func handedOverFlows(changes map[string]change) (flows []redirect.Flow) {
 		if !justHandedOver || !c.now.choice.Alive() {
 			continue
 		}
-		for k := range c.now.published() {
+		for k := range published(c.now.Ports) {
 			if k.Proto == "tcp" {
 				flows = append(flows, redirect.Flow{Key: k})
 			}
@@ -114,7 +110,8 @@ func endedFlows(b Backend) (flows []redirect.Flow) {
 	if len(b.Endpoints) == 0 {
 		return nil
 	}
-	for k, p := range b.published() {
+	flows = slices.Grow(flows, 2*len(b.Ports))
+	for k, p := range published(b.Ports) {
 		flows = append(flows, redirect.Flow{Key: k, Endpoint: netip.AddrPortFrom(b.Endpoints[0].Addr, p.Target), All: true})
 		for _, e := range b.Endpoints {
 			if k.IPv6() && e.Addr6.IsValid() {
@@ -129,7 +126,7 @@ func endedFlows(b Backend) (flows []redirect.Flow) {
 // which may have returned to their pool. It also merges duplicates. The flow for virtual
 // addresses comes first.
 func refresh(flows []redirect.Flow, rules redirect.Rules) []redirect.Flow {
-	var out []redirect.Flow
+	out := slices.Grow([]redirect.Flow(nil), len(flows))
 	if slices.ContainsFunc(flows, func(f redirect.Flow) bool { return f.Virtual != nil }) {
 		v := redirect.NewVirtualFlow(rules.Virtual)
 		v.Partial = !slices.ContainsFunc(flows, func(f redirect.Flow) bool { return f.Virtual != nil && !f.Virtual.Partial })
@@ -140,11 +137,7 @@ func refresh(flows []redirect.Flow, rules redirect.Rules) []redirect.Flow {
 		endpoint netip.AddrPort
 		all      bool
 	}
-	position, pools := make(map[identity]int), poolsByPort{}
-	for _, f := range flows {
-		pools[f.Published] = nil
-	}
-	pools.fill(rules)
+	position, pools := make(map[identity]int, len(flows)), indexPools(rules.Pools)
 	for _, f := range flows {
 		if f.Lost.IsValid() && !rules.Serves(f.Lost) {
 			out = append(out, f)
@@ -169,28 +162,37 @@ func refresh(flows []redirect.Flow, rules redirect.Rules) []redirect.Flow {
 	return out
 }
 
-// addsEndpoint reports whether a port has an endpoint in now that it does not have
-// in old.
-func addsEndpoint(old, now redirect.Rules) bool {
-	_, changed := redirect.Differing(old, now)
-	before := indexPools(old, changed.Pools)
-	return slices.ContainsFunc(changed.Pools, func(p redirect.Pool) bool { return len(missing(p.Endpoints, before.endpoints(p.Key()))) > 0 })
+// gainingPorts returns the single ports that have an endpoint in now that they do not have in old.
+func gainingPorts(old, now redirect.Rules) map[span]bool {
+	before, gaining := indexPools(old.Pools), make(map[span]bool)
+	for _, p := range differingPools(old.Pools, now.Pools) {
+		if p != nil && len(missing(p.Endpoints, before.endpoints(p.Key()))) > 0 {
+			gaining[spanOf(p.Key())] = true
+		}
+	}
+	return gaining
 }
 
 // outdates is redirect.Virtual.Outdates for what has changed.
 func outdates(old, now redirect.Rules) bool {
-	old, now = redirect.Differing(old, now)
-	return now.Virtual.Outdates(old.Virtual)
+	was, is := differingVirtual(old, now)
+	return is.Outdates(was)
 }
 
 // takes reports whether now has a taken address that old lacks.
 func takes(old, now redirect.Rules) bool {
-	_, now = redirect.Differing(old, now)
-	return len(now.Virtual.Taken) > 0
+	_, is := differingVirtual(old, now)
+	return len(is.Taken) > 0
 }
 
 // revives is redirect.Virtual.Revives for what has changed.
 func revives(old, now redirect.Rules) bool {
-	old, now = redirect.Differing(old, now)
-	return now.Virtual.Revives(old.Virtual)
+	was, is := differingVirtual(old, now)
+	return is.Revives(was)
+}
+
+// differingVirtual is redirect.Differing without the published ports.
+func differingVirtual(old, now redirect.Rules) (was, is redirect.Virtual) {
+	old, now = redirect.Differing(redirect.Rules{Virtual: old.Virtual}, redirect.Rules{Virtual: now.Virtual})
+	return old.Virtual, now.Virtual
 }

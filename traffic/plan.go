@@ -65,10 +65,10 @@ func (b Backend) addr6(subnets []redirect.Subnet) netip.Addr {
 	return b.Endpoints[0].Addr
 }
 
-// published yields the backend's published ports in each address family.
-func (b Backend) published() iter.Seq2[redirect.Key, redirect.Port] {
+// published yields ports in each address family in which they are published.
+func published(ports []redirect.Port) iter.Seq2[redirect.Key, redirect.Port] {
 	return func(yield func(redirect.Key, redirect.Port) bool) {
-		for _, p := range b.Ports {
+		for _, p := range ports {
 			for _, k := range p.Keys() {
 				if !yield(k, p) {
 					return
@@ -115,6 +115,7 @@ func planPools(backends []*record, subnets []redirect.Subnet) []redirect.Pool {
 	})
 	owner := make(map[netip.Addr]string)
 	claims := make(map[redirect.Key][]claim)
+	edges := edgesOf(backends)
 	for _, b := range backends {
 		if len(b.Endpoints) == 0 {
 			continue
@@ -123,7 +124,7 @@ func planPools(backends []*record, subnets []redirect.Subnet) []redirect.Pool {
 		if _, owned := owner[addr]; !owned {
 			owner[addr] = b.ContainerID
 		}
-		for k, p := range b.published() {
+		for k, p := range published(edges.at(b.Ports)) {
 			rivals := claims[k]
 			i := slices.IndexFunc(rivals, func(c claim) bool { return c.group == group })
 			if i < 0 {
@@ -160,7 +161,7 @@ func planPools(backends []*record, subnets []redirect.Subnet) []redirect.Pool {
 		}
 		rules.Pools = append(rules.Pools, pool)
 	}
-	return rules.Normalise().Pools
+	return edges.expand(rules.Normalise().Pools)
 }
 
 // redirectedTo returns the addresses at which the backend gets redirected connections. It ignores whether

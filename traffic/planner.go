@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"sort"
 	"time"
 
 	"satld/network"
@@ -31,8 +30,8 @@ type planner struct {
 	watch bool // see Config.WatchDraining
 
 	byGroup     index[string, *record]
-	byAddr      index[netip.Addr, *record]     // IPv4
-	publishers  map[redirect.Key]tally[string] // groups
+	byAddr      index[netip.Addr, *record] // IPv4
+	publishers  map[block]tally[publisher]
 	local       map[*Backend]bool
 	here, there []netip.Addr // see placed
 
@@ -48,13 +47,19 @@ type planner struct {
 
 	// What the current update has touched.
 	groups map[string]bool
-	keys   map[redirect.Key]bool
+	spans  []span
+}
+
+// publisher is a group that publishes some ports.
+type publisher struct {
+	group string
+	span
 }
 
 func newPlanner(watch bool) *planner {
 	return &planner{
 		watch: watch, claimView: new(claimView),
-		byGroup: index[string, *record]{}, byAddr: index[netip.Addr, *record]{}, publishers: map[redirect.Key]tally[string]{},
+		byGroup: index[string, *record]{}, byAddr: index[netip.Addr, *record]{}, publishers: map[block]tally[publisher]{},
 		local: map[*Backend]bool{}, claimed: index[string, netip.Addr]{}, removed: map[netip.Addr]bool{}, virtual: map[string]redirect.Virtual{},
 		diverted: map[string]diversion{}, outages: map[string]time.Time{},
 	}
@@ -62,7 +67,7 @@ func newPlanner(watch bool) *planner {
 
 // update returns the rules after a change.
 func (p *planner) update(in inputs) redirect.Rules {
-	p.groups, p.keys = map[string]bool{}, map[redirect.Key]bool{}
+	p.groups, p.spans = map[string]bool{}, nil
 	p.setClaims(in.claims)
 	p.setBackends(in.changes, in.subnets)
 	p.setRemoved(in.ended)
@@ -141,12 +146,15 @@ func (p *planner) edit(r *record, sign int) {
 		p.byAddr.edit(e.Addr, r, sign)
 		p.touch(e.Addr)
 	}
-	for k := range r.published() {
-		if p.keys[k] = true; p.publishers[k] == nil {
-			p.publishers[k] = tally[string]{}
-		}
-		if p.publishers[k].edit(group, sign); len(p.publishers[k]) == 0 {
-			delete(p.publishers, k)
+	for _, s := range spansOf(r.Ports) {
+		p.spans = append(p.spans, s)
+		for b := range s.blocks() {
+			if p.publishers[b] == nil {
+				p.publishers[b] = tally[publisher]{}
+			}
+			if p.publishers[b].edit(publisher{group, s}, sign); len(p.publishers[b]) == 0 {
+				delete(p.publishers, b)
+			}
 		}
 	}
 	if sign < 0 {
@@ -279,34 +287,25 @@ func (p *planner) involved(groups map[string]bool, addrs []netip.Addr) []*record
 func (p *planner) planPools() {
 	for g := range p.groups {
 		for _, r := range p.byGroup[g] {
-			for k := range r.published() {
-				p.keys[k] = true
+			p.spans = append(p.spans, spansOf(r.Ports)...)
+		}
+	}
+	spans, rivals := mergeSpans(p.spans), make(map[string]bool)
+	for _, s := range spans {
+		for b := range s.blocks() {
+			for other := range p.publishers[b] {
+				if other.overlaps(s) {
+					rivals[other.group] = true
+				}
 			}
 		}
 	}
-	rivals := make(map[string]bool)
-	for k := range p.keys {
-		for g := range p.publishers[k] {
-			rivals[g] = true
-		}
+	old := indexPools(p.rules.Pools).in(spans)
+	now := indexPools(planPools(p.involved(rivals, nil), p.subnets)).in(spans)
+	if !slices.EqualFunc(old, now, redirect.Pool.Equal) {
+		d := difference[redirect.Pool]{drop: old, add: now}
+		p.rules.Pools = d.apply(p.rules.Pools, redirect.Pool.Compare)
 	}
-	now := planPools(p.involved(rivals, nil), p.subnets)
-	now = slices.DeleteFunc(now, func(pool redirect.Pool) bool { return !p.keys[pool.Key()] })
-	gone, added := redirect.Differing(redirect.Rules{Pools: poolsAt(p.rules.Pools, p.keys)}, redirect.Rules{Pools: now})
-	d := difference[redirect.Pool]{drop: gone.Pools, add: added.Pools}
-	p.rules.Pools = d.apply(p.rules.Pools, redirect.Pool.Compare)
-}
-
-// poolsAt returns those of the sorted pools that have one of the keys, in order.
-func poolsAt(sorted []redirect.Pool, keys map[redirect.Key]bool) []redirect.Pool {
-	out := make([]redirect.Pool, 0, len(keys))
-	for _, k := range slices.SortedFunc(maps.Keys(keys), redirect.Key.Compare) {
-		i, found := sort.Find(len(sorted), func(i int) int { return k.Compare(sorted[i].Key()) })
-		if found {
-			out = append(out, sorted[i])
-		}
-	}
-	return out
 }
 
 // planVirtual computes the virtual addresses of the touched groups.

@@ -81,6 +81,23 @@ func addrsIn(net, host byte) (v4, v6 netip.Addr) {
 	return netip.AddrFrom4([4]byte{10, 0, net, host}), netip.AddrFrom16([16]byte{0: 0xfd, 1: net, 15: host})
 }
 
+// anyRange draws one port or a few consecutive ones, around the border of two blocks.
+var anyRange = rapid.Custom(func(t *rapid.T) (ports []redirect.Port) {
+	p := redirect.Port{
+		Proto:         rapid.SampledFrom([]string{"tcp", "tcp", "udp"}).Draw(t, "proto"),
+		HostIP:        rapid.SampledFrom([]netip.Addr{{}, {}, netip.MustParseAddr("192.0.2.1")}).Draw(t, "host"),
+		Published:     rapid.Uint16Range(blockSize-2, blockSize+1).Draw(t, "published"),
+		Target:        rapid.Uint16Range(80, 81).Draw(t, "target"),
+		ProxyProtocol: rapid.Bool().Draw(t, "proxy"),
+	}
+	for range rapid.IntRange(1, 4).Draw(t, "length") {
+		ports = append(ports, p)
+		p.Published++
+		p.Target++
+	}
+	return ports
+})
+
 // anyBackend draws from so few containers, services, addresses and ports that they often collide.
 var anyBackend = rapid.Custom(func(t *rapid.T) Backend {
 	flag := func(name string) bool { return rapid.Bool().Draw(t, name) }
@@ -105,9 +122,7 @@ var anyBackend = rapid.Custom(func(t *rapid.T) Backend {
 		b.Endpoints = append(b.Endpoints, e)
 	}
 	for range rapid.IntRange(0, 2).Draw(t, "ports") {
-		b.Ports = append(b.Ports, redirect.Port{
-			Proto: "tcp", Published: rapid.Uint16Range(1, 4).Draw(t, "published"), Target: rapid.Uint16Range(80, 81).Draw(t, "target"), ProxyProtocol: flag("proxy"),
-		})
+		b.Ports = append(b.Ports, anyRange.Draw(t, "range")...)
 	}
 	return b
 })

@@ -3,6 +3,7 @@
 package traffic
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -10,6 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"pgregory.net/rapid"
+
+	"satld/internal/model/condition"
 	"satld/traffic/redirect"
 )
 
@@ -68,6 +72,72 @@ func TestOnlyItsOwnServiceWaitsForARange(t *testing.T) {
 	}, func(c *Config) {
 		f.proceed = make(chan struct{})
 		c.Redirector = f
+	})
+}
+
+// In reverse order, ports form no range, so each one is planned by itself.
+func TestRangeHasThePoolsOfItsPorts(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		backends := rapid.SliceOfNDistinct(anyBackend, 1, 5, func(b Backend) string { return b.ContainerID }).Draw(t, "backends")
+		together := pickAll(backends)
+		var single []*record
+		for _, r := range together {
+			if len(r.Ports) > 0 && rapid.Bool().Draw(t, "yields") {
+				r.choice.Yields = []condition.Pool{poolOfPort(rapid.SampledFrom(r.Ports).Draw(t, "port"))}
+			}
+			reversed := *r
+			reversed.Ports = slices.Clone(r.Ports)
+			slices.SortFunc(reversed.Ports, func(a, b redirect.Port) int { return cmp.Compare(b.Published, a.Published) })
+			single = append(single, &reversed)
+		}
+		got, want := planPools(together, nil), planPools(single, nil)
+		if !slices.EqualFunc(got, want, redirect.Pool.Equal) {
+			t.Fatalf("got %v\nwant %v", got, want)
+		}
+		lists := indexPools(got)
+		for _, p := range got {
+			if found, all := lists.endpoints(p.Key()), (redirect.Rules{Pools: got}).Endpoints(p.Key()); !slices.Equal(found, all) {
+				t.Fatalf("%s has the endpoints %v, want %v", p.Key(), found, all)
+			}
+		}
+	})
+}
+
+// Each port that is planned by itself allocates.
+func TestRangeIsPlannedAsOneValue(t *testing.T) {
+	allocations := func(ports int) float64 {
+		many := task(3, serving, withRange(ports))
+		many.Ports[len(many.Ports)-1].Target = 80
+		records := pickAll([]Backend{many, task(2, serving)})
+		return testing.AllocsPerRun(3, func() { planPools(records, nil) })
+	}
+	if short, long := allocations(100), allocations(10000); long > 2*short {
+		t.Errorf("%v allocations for 10,000 ports, and %v for 100", long, short)
+	}
+}
+
+func TestRangeUpToTheLastPort(t *testing.T) {
+	b := task(2, serving)
+	b.Ports = []redirect.Port{{Proto: "udp", Published: 65534, Target: 65534}, {Proto: "udp", Published: 65535, Target: 65535}}
+	r := pickAll([]Backend{b})[0]
+	pools := newPlanner(false).update(inputs{changes: map[string]change{b.ContainerID: {now: r}}, claims: new(claimView)}).Pools
+	if len(pools) != 4 || pools[3].Published != 65535 || pools[3].Endpoints[0].Port() != 65535 {
+		t.Errorf("got %v", pools)
+	}
+}
+
+// A Cut that is stopped begins again, and the change waits until it has stopped.
+func TestOtherServiceLetsTheCutOfARangeRun(t *testing.T) {
+	f := &fakeFilter{cutTakes: time.Second}
+	bubble(t, f, func(t *testing.T, tab *Table) {
+		must(t, tab.Put(t.Context(), task(3, serving, withRange(100))))
+		synctest.Wait()
+		must(t, tab.Put(t.Context(), task(2, serving)))
+		f.with(func() {
+			if len(f.broken) > 0 {
+				t.Error("the cut was stopped")
+			}
+		})
 	})
 }
 

@@ -55,6 +55,9 @@ const cutBatch = 256
 // cutInShims has all shims act on kindCut. Usually there is only one, to which the Forwarder is connected.
 func (f *Forwarder) cutInShims(ctx context.Context, targets []target) error {
 	for batch := range slices.Chunk(targets, cutBatch) {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
 		if !f.tellOnlyShim(message{kind: kindCut, Targets: batch}) {
 			return callAll(ctx, f.shims, message{kind: kindCut, Targets: targets})
 		}
