@@ -39,7 +39,11 @@ func (r *Redirector) Audit(ctx context.Context) (same bool, err error) {
 		r.log.Info("host interfaces changed, updating pf rules", "uplinks", strings.Join(host.uplinks, " "), "filter_local", host.local)
 	}
 	r.host = host
-	if err := r.renewReport(ctx); err != nil {
+	blocked, problem, err := r.newBlockSearch().blockedPorts(ctx) // the pools change while the ruleset stays
+	if err != nil {
+		return false, err
+	}
+	if err := r.renewReport(ctx, blocked, problem); err != nil {
 		return false, err
 	}
 	if same, err = r.holds(ctx); !same {
@@ -58,15 +62,34 @@ func (r *Redirector) Audit(ctx context.Context) (same bool, err error) {
 
 // Review renews Problem and Blocked without waiting for the next audit.
 func (r *Redirector) Review(ctx context.Context) error {
+	search, err := r.beginReview(ctx)
+	if search == nil {
+		return err
+	}
+	blocked, problem, err := search.blockedPorts(ctx)
+	if err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.written == nil { // a write has failed meanwhile
+		return nil
+	}
+	return r.renewReport(ctx, blocked, problem)
+}
+
+// beginReview reads the main ruleset. It returns nil after an error, or if there is nothing to review.
+func (r *Redirector) beginReview(ctx context.Context) (*blockSearch, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.cfg.CheckOnly || r.written == nil {
-		return nil
+		return nil, nil
 	}
 	if err := r.readMain(ctx); err != nil {
-		return err
+		return nil, err
 	}
-	return r.renewReport(ctx)
+	search := r.newBlockSearch()
+	return &search, nil
 }
 
 // report is what the last audit found.
@@ -120,14 +143,9 @@ func (r *Redirector) readMain(ctx context.Context) error {
 	return nil
 }
 
-// renewReport renews Problem and the labels, and logs their changes.
-func (r *Redirector) renewReport(ctx context.Context) (err error) {
-	now := report{problem: r.main.problem, ports: r.host.ports}
-	if now.problem == "" {
-		if now.blocked, now.problem, err = r.blockedPorts(ctx); err != nil { // the pools change while the ruleset stays
-			return err
-		}
-	}
+// renewReport renews Problem and the labels with the result of a blockSearch, and logs their changes.
+func (r *Redirector) renewReport(ctx context.Context, blocked []redirect.Key, problem string) (err error) {
+	now := report{problem: problem, blocked: blocked, ports: r.host.ports}
 	if status, err := r.kernel.FilterStatus(ctx); err != nil {
 		return fmt.Errorf("read the status of pf: %w", err)
 	} else if !status.Enabled {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"satld/internal/host/bsdsys"
 	"satld/internal/host/firewall"
 	"satld/internal/model/reason"
 	"satld/network"
@@ -21,29 +22,46 @@ const namedPorts = 5
 // usualRanges are those that the pf.conf of docs/reference/freebsd.md has for tasks.
 var usualRanges = []netip.Prefix{netip.MustParsePrefix("10.88.0.0/16"), network.FirstOverlays}
 
+// blockSearch is one search for blocked ports. It has all that it reads, so it needs no lock: a range has
+// thousands of ports, and the changes of all services would wait.
+type blockSearch struct {
+	contents
+	main    mainCheck
+	kernel  bsdsys.Filter
+	skipped map[string]bool // the interfaces that it has asked about
+}
+
+// newBlockSearch returns a search in the rules that were written last; the caller holds the lock.
+func (r *Redirector) newBlockSearch() blockSearch {
+	return blockSearch{contents{r.written.rules, r.host}, r.main, r.kernel, make(map[string]bool)}
+}
+
 // blockedPorts returns the published ports that the main ruleset blocks, and the problem with its remedy. Probes do not notice
 // that, because our anchor passes them. It reads the rules: a trial packet could not tell a closed port
 // from one that is open to some hosts.
-func (r *Redirector) blockedPorts(ctx context.Context) (ports []redirect.Key, problem string, _ error) {
-	if !strings.Contains(r.main.listing, "block") { // this spares most hosts the search, which changes wait for
+func (s blockSearch) blockedPorts(ctx context.Context) (ports []redirect.Key, problem string, _ error) {
+	if s.main.problem != "" {
+		return nil, s.main.problem, nil
+	}
+	if !strings.Contains(s.main.listing, "block") { // this spares most hosts the search
 		return nil, "", nil
 	}
-	paths := newClientPaths(contents{r.written.rules, r.host})
+	paths := newClientPaths(s.contents)
 	var first firewall.PFBlock
-	for i := range r.written.rules.Pools {
+	for i := range s.rules.Pools {
 		if ctx.Err() != nil { // a change waits for the audit
 			return nil, "", ctx.Err()
 		}
-		p := newPool(r.written.rules.Pools[i : i+1])
+		p := newPool(s.rules.Pools[i : i+1])
 		if p.HostIP.IsLoopback() {
 			continue
 		}
 		if p.Key().IPv6() && p.Key().AnyHost() {
 			continue // ports are published over IPv6 unasked, and many hosts close all of it
 		}
-		block, found, err := r.blocker(ctx, paths.packets(p))
+		block, found, err := s.blocker(ctx, paths.packets(p))
 		if err == nil && !found {
-			block, found, err = r.blockerOfAll(ctx, paths.redirected(p))
+			block, found, err = s.blockerOfAll(ctx, paths.redirected(p))
 		}
 		if err != nil {
 			return nil, "", err
@@ -63,15 +81,15 @@ func (r *Redirector) blockedPorts(ctx context.Context) (ports []redirect.Key, pr
 }
 
 // blocker returns a rule that drops one of the packets.
-func (r *Redirector) blocker(ctx context.Context, packets []firewall.PFPacket) (_ firewall.PFBlock, found bool, _ error) {
+func (s blockSearch) blocker(ctx context.Context, packets []firewall.PFPacket) (_ firewall.PFBlock, found bool, _ error) {
 	for _, p := range packets {
-		block, found := r.main.filter.Blocker(p)
+		block, found := s.main.filter.Blocker(p)
 		if !found {
 			continue
 		}
-		skipped, err := r.kernel.Skips(ctx, p.Interface)
+		skipped, err := s.skips(ctx, p.Interface)
 		if err != nil {
-			return block, false, fmt.Errorf("list interfaces that pf skips: %w", err)
+			return block, false, err
 		}
 		if !skipped {
 			return block, true, nil
@@ -80,10 +98,23 @@ func (r *Redirector) blocker(ctx context.Context, packets []firewall.PFPacket) (
 	return firewall.PFBlock{}, false, nil
 }
 
+// skips reports whether pf leaves the packets on an interface alone.
+func (s blockSearch) skips(ctx context.Context, name string) (bool, error) {
+	if skipped, known := s.skipped[name]; known {
+		return skipped, nil
+	}
+	skipped, err := s.kernel.Skips(ctx, name)
+	if err != nil {
+		return false, fmt.Errorf("list interfaces that pf skips: %w", err)
+	}
+	s.skipped[name] = skipped
+	return skipped, nil
+}
+
 // blockerOfAll returns a rule that drops the last packet, if none of them passes.
-func (r *Redirector) blockerOfAll(ctx context.Context, packets []firewall.PFPacket) (block firewall.PFBlock, found bool, err error) {
+func (s blockSearch) blockerOfAll(ctx context.Context, packets []firewall.PFPacket) (block firewall.PFBlock, found bool, err error) {
 	for _, p := range packets {
-		if block, found, err = r.blocker(ctx, []firewall.PFPacket{p}); !found {
+		if block, found, err = s.blocker(ctx, []firewall.PFPacket{p}); !found {
 			break
 		}
 	}

@@ -3,9 +3,11 @@
 package pf
 
 import (
+	"context"
 	"strings"
 	"testing"
 
+	"satld/internal/host/command"
 	"satld/traffic/redirect"
 )
 
@@ -116,5 +118,32 @@ func TestReviewFindsBlockedPortOfRange(t *testing.T) {
 	must(t, r.Review(t.Context()))
 	if r.Blocked() != nil || r.Problem() != "" {
 		t.Errorf("after the repair: %v, %q", r.Blocked(), r.Problem())
+	}
+}
+
+func TestChangesDoNotWaitForAReview(t *testing.T) {
+	m, many := newMemory(), udpRange(1000, 100, 5000, 1, "10.88.0.2")
+	m.rules = ourAnchor + "block drop out proto udp from any to any"
+	var r *Redirector
+	var searching bool
+	r = open(t, m, func(c *Config) {
+		c.Run = func(ctx context.Context, c command.Command) (string, error) {
+			if searching && strings.Contains(c.String(), "-s Interfaces") {
+				searching = false
+				if !r.mu.TryLock() {
+					t.Fatal("the search holds the lock")
+				}
+				r.mu.Unlock()
+				must(t, r.Apply(ctx, rulesOf(append(many, web("10.88.0.3:80"))...)))
+			}
+			return m.run(ctx, c)
+		}
+	})
+	must(t, r.Apply(t.Context(), rulesOf(many...)))
+	must(t, r.Review(t.Context()))
+	searching, m.calls = true, nil
+	must(t, r.Review(t.Context()))
+	if searching || len(r.Blocked()) != len(many) || len(m.calls) >= len(many) {
+		t.Errorf("%d blocked ports after %d calls; the other change was made: %t", len(r.Blocked()), len(m.calls), !searching)
 	}
 }

@@ -131,13 +131,16 @@ func (p pool) closedEntries() []string {
 // matches wins. It omits ports that are published on a loopback address: packets from
 // outside must not reach them, and pf redirects no others.
 func poolsOf(r redirect.Rules) []pool {
-	var out []pool
-	for run := range runs(r.Normalise().SpecificFirst()) {
-		if !run[0].HostIP.IsLoopback() {
-			out = append(out, newPool(run))
+	var specific, others []pool
+	for run := range runs(r.Normalise().Pools) {
+		switch k := run[0].Key(); {
+		case k.AnyHost():
+			others = append(others, newPool(run))
+		case !k.HostIP.IsLoopback():
+			specific = append(specific, newPool(run))
 		}
 	}
-	return out
+	return append(specific, others...)
 }
 
 // table is a table with its entries.
@@ -286,6 +289,7 @@ func (p pool) filterProxied(filter *strings.Builder, subnets []redirect.Subnet) 
 // In all others, the task sees the client's address. Only connections from inside are
 // redirected into an internal network.
 func natText(r redirect.Rules, host hostConfig) string {
+	r.Pools = nil // they are not needed, and may be thousands
 	r = r.Normalise()
 	var b strings.Builder
 	if len(r.Subnets) > 0 {
