@@ -90,6 +90,7 @@ type Forwarder struct {
 	rules        redirect.Rules // the pools and subnets of the last Apply; the lists never change
 	applied      bool           // there was one
 	ports        map[number]*port
+	unfinished   map[number]bool // the next Apply looks at them again: a bind has failed, or a pool is still public
 	backlog      backlog
 	taken        []redirect.Key // at the last call of Taken
 	addrs        []netip.Addr   // by Config.Addrs; nil before its first success
@@ -103,7 +104,8 @@ type Forwarder struct {
 // New returns a Forwarder. It does not listen before the first Apply.
 func New(cfg Config) *Forwarder {
 	f := &Forwarder{
-		cfg: cfg, log: cmp.Or(cfg.Logger, slog.Default()), ports: map[number]*port{}, backlog: backlog{added: make(chan struct{}, 1)},
+		cfg: cfg, log: cmp.Or(cfg.Logger, slog.Default()), ports: map[number]*port{}, unfinished: map[number]bool{},
+		backlog: backlog{added: make(chan struct{}, 1)},
 	}
 	limit := cmp.Or(cfg.Limit, defaultLimit())
 	f.local = newServer(limit, f.log, func() { f.warnFull(limit) })

@@ -161,7 +161,7 @@ func (f *Forwarder) fail(p *port, at place, err error) {
 	if p.failures == nil {
 		p.failures = make(map[netip.Addr]error)
 	}
-	p.failures[at.Addr()] = err
+	p.failures[at.Addr()], f.unfinished[p.number] = err, true
 }
 
 // elsewhere reports whether a bind has failed because a port is published on an address that the host lacks. In a

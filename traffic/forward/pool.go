@@ -38,16 +38,15 @@ func (p *pool) set(to redirect.Pool, rules redirect.Rules) (changed bool) {
 // them repeatedly. The urgent ones are about to lose their redirect in the packet filter, while they have clients.
 // The caller holds the lock.
 func (f *Forwarder) setPools(rules redirect.Rules) (changed, urgent []number) {
-	for n, p := range f.ports {
-		for _, own := range p.pools {
-			if own.public && !own.proxied {
-				own.public, changed = false, append(changed, n)
+	for n := range f.unfinished {
+		if p := f.ports[n]; p != nil {
+			for _, own := range p.pools {
+				own.public = own.proxied
 			}
-		}
-		if len(p.failures) > 0 {
 			changed = append(changed, n)
 		}
 	}
+	f.unfinished = make(map[number]bool)
 	rules = redirect.Rules{Pools: rules.Pools, Subnets: rules.Subnets}.Normalise()
 	was, is := redirect.Differing(f.rules, rules)
 	for _, old := range was.Pools {
@@ -76,6 +75,9 @@ func (f *Forwarder) setPools(rules redirect.Rules) (changed, urgent []number) {
 		wasRedirected := len(own.given.Endpoints) > 0 && !own.proxied
 		if !own.set(to, rules) {
 			continue
+		}
+		if own.public && !own.proxied {
+			f.unfinished[p.number] = true
 		}
 		if wasRedirected && own.proxied {
 			urgent = append(urgent, p.number)
