@@ -76,13 +76,13 @@ func (k *Checker) portWarnings(spec *api.ServiceSpec, current *api.Service) (war
 	if spec.Endpoint == nil || !slices.ContainsFunc(spec.Endpoint.Ports, func(p *api.PortConfig) bool { return p.PublishedPort != 0 }) {
 		return nil
 	}
-	had := portUsers{}
+	had := usersOf(spec.Endpoint.Ports)
 	if current != nil && current.Spec.Endpoint != nil {
 		for _, p := range current.Spec.Endpoint.Ports {
 			had.add(spec.Annotations.Name, swarmspec.Ports(p))
 		}
 	}
-	containers, tasks := portUsers{}, portUsers{}
+	containers, tasks := usersOf(spec.Endpoint.Ports), usersOf(spec.Endpoint.Ports)
 	for _, c := range k.Containers.List() {
 		switch {
 		case !c.State.Live(): // a stopped container holds no port
@@ -138,9 +138,22 @@ func (k *Checker) processUses(port redirect.Key) bool {
 // portUsers has the names of those that publish ports, by the number of the port.
 type portUsers map[uint16]map[redirect.Key]string
 
+// usersOf returns a portUsers that ignores all but some ports. Another service may have thousands.
+func usersOf(ports []*api.PortConfig) portUsers {
+	u := make(portUsers, len(ports))
+	for _, p := range ports {
+		u[uint16(p.PublishedPort)] = nil //nolint:gosec // range checked by admitPorts
+	}
+	return u
+}
+
 func (u portUsers) add(name string, ports []redirect.Port) {
 	for _, p := range ports {
-		if u[p.Published] == nil {
+		users, wanted := u[p.Published]
+		if !wanted {
+			continue
+		}
+		if users == nil {
 			u[p.Published] = make(map[redirect.Key]string)
 		}
 		for _, key := range p.Keys() {
