@@ -33,10 +33,11 @@ func askOnLoopback(s *harness.Site, node, port int) error {
 
 // The forwarder changes a long range after the packet filter, and its last port last. The old task must wait for that on every node.
 func TestUpdateOfRangeLosesNoRequest(t *testing.T) {
+	harness.LinuxOnly(t, "with pf, each port has a socket on every address of the host")
 	harness.RequireTunnels(t)
 	requireIPv6(t)
 	harness.Parallel(t)
-	const last = 5999
+	const last = 12999 // fewer ports are done before a client can tell
 	s := harness.NewSite(t, 2)
 	s.Join(1, "worker")
 	d := s.Nodes[0]
