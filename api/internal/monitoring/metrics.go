@@ -23,7 +23,7 @@ var (
 	serving   = describe("satl_service_tasks_serving", "Tasks that are serving, without unhealthy ones that get traffic only as a fallback; 0 for a job.", "service")
 	stable    = describe("satl_service_tasks_stable", "Serving tasks that are not part of a crash loop.", "service")
 	desired   = describe("satl_service_tasks_desired", "Tasks that should serve; 0 for a job.", "service")
-	state     = describe("satl_service_state", "1 for the service's state, 0 for the others: down, degraded, updating, healthy.", "service", "state")
+	state     = describe("satl_service_state", "1 for the service's state, 0 for the others: down, degraded, updating, exited, healthy.", "service", "state")
 	problem   = describe("satl_service_problem", "1 for the kind of problem that keeps tasks from serving; absent without one.", "service", "kind")
 	restarts  = describe("satl_service_restarts", "Tasks that were replaced after a failure since the spec changed. A gauge: it falls when the service is scaled down.", "service")
 	remaining = describe("satl_service_restarts_remaining", "The smallest restart budget that any replica has left; absent without a limit.", "service")
