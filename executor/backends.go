@@ -15,6 +15,7 @@ import (
 	"satld/network"
 	"satld/swarmspec"
 	"satld/traffic"
+	"satld/traffic/redirect"
 )
 
 // backends publishes the containers of this node to the traffic system.
@@ -147,7 +148,7 @@ func (b *backends) backend(r Record) traffic.Backend {
 		out.Endpoints = append(out.Endpoints, traffic.Endpoint{NetworkID: a.NetworkID, Addr: a.Addr.Addr(), Addr6: a.Addr6.Addr(), Aliases: r.AliasesIn(e), Nameless: e.Ingress, Priority: e.Priority})
 	}
 	if out.Links = r.Links(); b.canPublish(attachments) {
-		out.Ports = slices.Clone(r.Ports)
+		out.Ports = redirect.SortedPorts(r.Ports)
 	}
 	return out
 }

@@ -130,7 +130,7 @@ func RemoteBackend(t *api.Task) (b traffic.Backend, ok bool) {
 			}
 		}
 	}
-	b.Ports = SetProxyProtocol(b.Ports, labels)
+	b.Ports = SetProxyProtocol(redirect.SortedPorts(b.Ports), labels)
 	return b, len(b.Endpoints) > 0
 }
 

@@ -34,6 +34,11 @@ func (p Port) Key() Key {
 	return k
 }
 
+// SortedPorts returns a copy in which the ports of a range follow each other. Docker's CLI shuffles them.
+func SortedPorts(ports []Port) []Port {
+	return slices.SortedStableFunc(slices.Values(ports), func(a, b Port) int { return a.Key().Compare(b.Key()) })
+}
+
 // Keys returns the port's identity in each address family in which it is published.
 func (p Port) Keys() []Key {
 	if p.HostIP.IsValid() {

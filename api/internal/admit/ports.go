@@ -3,6 +3,7 @@
 package admit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -65,6 +66,12 @@ func publishedPorts(spec *swarm.ServiceSpec) []healthcheck.PublishedPort {
 	var ports []healthcheck.PublishedPort
 	for _, p := range spec.EndpointSpec.Ports {
 		ports = append(ports, healthcheck.PublishedPort{Published: p.PublishedPort, Target: p.TargetPort, Proto: string(p.Protocol)})
+	}
+	const listedAsGiven = 8
+	if len(ports) > listedAsGiven { // Docker's CLI shuffles the ports of a range
+		slices.SortStableFunc(ports, func(a, b healthcheck.PublishedPort) int {
+			return cmp.Or(cmp.Compare(a.Proto, b.Proto), cmp.Compare(a.Published, b.Published))
+		})
 	}
 	return ports
 }
