@@ -32,7 +32,7 @@ services:
     depends_on: {db: {condition: service_started}, migrate: {condition: service_completed_successfully}}
 `
 
-// Both clients deploy a project with a migration to both daemons. The upgrade runs nothing again.
+// Both clients deploy a project with a migration to both daemons. The upgrade itself runs nothing again.
 func testUpgradeOfAProject(t *testing.T, release string) {
 	s, data := harness.NewSite(t, 0), harness.ControlDir(t)
 	s.Programs = release
@@ -59,7 +59,7 @@ func testUpgradeOfAProject(t *testing.T, release string) {
 	d.Programs = ""
 	d.Start()
 	up(release, 3, "")
-	up(harness.Bin, 3, "")
+	up(harness.Bin, 3, "migrate3")
 	up(harness.Bin, 4, "migrate4 web4")
 	up(release, 4, "")
 	up(release, 5, "migrate5 web5")

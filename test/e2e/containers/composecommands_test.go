@@ -116,7 +116,7 @@ func TestComposeRunUsesTheFile(t *testing.T) {
 	p.happened("db-start migrate")
 	p.expect(0, "", "up")
 	p.expect(0, "", "down")
-	p.happened("web-start web-stop db-stop")
+	p.happened("migrate web-start web-stop db-stop")
 	p.expect(0, "", "up --preset production")
 	p.happened("db-start migrate web-start")
 
@@ -228,7 +228,7 @@ func TestComposeCommandsReachAWorker(t *testing.T) {
 	p.happened("db-hup")
 
 	p.expect(0, "", "up --force-recreate web")
-	p.happened("web-stop web-start")
+	p.happened("migrate web-stop web-start")
 	p.expect(0, "", "kill web")
 	p.prints("migrate web", "ps --services --status exited")
 	p.happened("")

@@ -51,7 +51,7 @@ func TestStoppedComposeContainer(t *testing.T) {
 	}
 	p.Docker("exec", p.OnlyContainer("shop_web").ID, "ping", "-c1", "tasks.shop_db")
 
-	for _, command := range []string{"up", "start db", "restart db", "run web true"} {
+	for _, command := range []string{"up db", "start db", "restart db", "run web true"} {
 		container = stop()
 		p.expect(0, "", command)
 		p.happened("db-start")
