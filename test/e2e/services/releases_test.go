@@ -182,7 +182,7 @@ func TestReleasesOfAProject(t *testing.T) {
 	d.ExpectSatl(0, "5,completed\n4,superseded\n3,completed\n2,failed\n1,completed", "compose -f "+file+" versions --format {{.Number}},{{.Outcome}}")
 	d.ExpectSatl(0, "shop_migrate is left as it is", "compose -f "+file+" rollback")
 	expectVersion(d, "1", both...)
-	expectRuns(t, data, "1 2 3 ended 4")
+	expectRuns(t, data, "1 2 3 ended 4 4 4") // once for each up, and not for the rollback
 	d.ExpectSatl(0, "stack shop: release 6, completed", "status shop")
 }
 

@@ -37,9 +37,10 @@ func TestServiceWithoutRestartCompletes(t *testing.T) {
 	d.ExpectSatl(0, "now counts as its completion", up)
 	expectOneTask("shop_worker")
 
-	for range 2 {
-		d.ExpectSatl(0, "completed", "compose -p fresh -f "+file+" up --resolve-image never --preset production")
-	}
+	upFresh := "compose -p fresh -f " + file + " up --resolve-image never --preset production"
+	d.ExpectSatl(0, "completed", upFresh)
 	expectOneTask("fresh_base")
+	d.ExpectSatl(0, "it has exited, and starts again", upFresh)
+	expectOneTask("fresh_worker")
 	d.ExpectSatl(0, "", "status fresh")
 }
