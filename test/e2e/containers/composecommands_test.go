@@ -239,7 +239,7 @@ func TestComposeCommandsReachAWorker(t *testing.T) {
 	p.write(".env", "ROLE=worker\nSLOW=1.5\nGRACE=1s\n")
 	p.expect(0, "", "up -t 0")
 	p.expect(0, "", "stop -t 1000")
-	p.happened("web-start web-start web-stop db-stop")
+	p.happened("migrate web-start migrate web-start web-stop db-stop")
 	p.prints("", "ls -q")
 	p.expect(0, "shop_db.1", "ps -a")
 	p.expect(0, "shop_web.1", "ps -a")
