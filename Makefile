@@ -81,7 +81,7 @@ vet:
 NEW_LINTERS = errorlint,bodyclose,gosec
 LINT_SINCE  = 081a4c5d
 lint:
-	GOBIN="$$PWD/bin" $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+	GOBIN="$$PWD/bin" $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
 	bin/golangci-lint run
 	git rev-parse --verify '$(LINT_SINCE)^{commit}' >/dev/null
 	bin/golangci-lint run --new-from-rev $(LINT_SINCE) --enable-only $(NEW_LINTERS)
@@ -90,7 +90,7 @@ lint:
 # It fails for advisories that the programs' code can reach, unless SECURITY.md says why they do not apply.
 VULNDB ?= https://vuln.go.dev
 vulncheck:
-	GOBIN="$$PWD/bin" $(GO) install golang.org/x/vuln/cmd/govulncheck@v1.10.0
+	GOBIN="$$PWD/bin" $(GO) install golang.org/x/vuln/cmd/govulncheck@v1.11.0
 	scripts/vulncheck '$(VULNDB)' linux freebsd
 
 # The two tiers of docs/internals/testing.md. Tests that lack root or a tool are skipped and listed.
