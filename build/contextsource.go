@@ -71,7 +71,7 @@ func (c clientContext) Snapshot(ctx context.Context, job solver.JobContext) (_ c
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(fmt.Errorf("setting times of the context's directories: %w", err), ref.Release(context.WithoutCancel(ctx)))
+			err = errors.Join(fmt.Errorf("updating the context's directories: %w", err), ref.Release(context.WithoutCancel(ctx)))
 		}
 	}()
 	files, err := ref.Mount(ctx, true, sessionsOf(job))
@@ -82,36 +82,41 @@ func (c clientContext) Snapshot(ctx context.Context, job solver.JobContext) (_ c
 	if err != nil {
 		return nil, err
 	}
-	_, err = dateDirectories(mounts[0].Source)
+	_, dirs, err := dateDirectories(mounts[0].Source)
+	if err == nil {
+		err = rehashDirectories(ctx, ref, mounts[0].Source, dirs)
+	}
 	if err := errors.Join(err, release()); err != nil {
 		return nil, err
 	}
 	return ref, nil
 }
 
-// dateDirectories sets the times of all directories below dir, and returns the latest of what is directly in dir.
-func dateDirectories(dir string) (latest time.Time, err error) {
+// dateDirectories sets the times of all directories below dir. It returns the latest of what is directly in dir, and these directories.
+func dateDirectories(dir string) (latest time.Time, dirs []contextDir, err error) {
 	latest = time.Unix(0, 0)
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return latest, err
+		return latest, nil, err
 	}
 	for _, e := range entries {
 		info, err := e.Info()
 		if err != nil {
-			return latest, err
+			return latest, nil, err
 		}
 		at := info.ModTime()
 		if e.IsDir() {
 			path := filepath.Join(dir, e.Name())
-			if at, err = dateDirectories(path); err == nil {
+			var inner []contextDir
+			if at, inner, err = dateDirectories(path); err == nil {
 				err = os.Chtimes(path, at, at)
 			}
 			if err != nil {
-				return latest, err
+				return latest, nil, err
 			}
+			dirs = append(append(dirs, contextDir{path, info.Mode()}), inner...)
 		}
 		latest = loop.Later(latest, at)
 	}
-	return latest, nil
+	return latest, dirs, nil
 }
