@@ -225,7 +225,7 @@ func TestServerThatCompletesFailsItsUpdate(t *testing.T) {
 		"probe":               {specWith(1, onFailure, probed), accepting, api.UpdateStatus_PAUSED},
 		"port, preset":        {presetSpec(1, onFailure, withPublishedPort), accepting, updateRollsBack},
 		"listener, preset":    {presetSpec(1, onFailure), accepting, updateRollsBack},
-		"long import":         {simSpec(1, onFailure), accepting, updateCompletes},
+		"no port, no probe":   {simSpec(1, onFailure), accepting, api.UpdateStatus_PAUSED},
 		"long import, preset": {presetSpec(1, onFailure), worker, updateCompletes},
 	} {
 		t.Run(name, func(t *testing.T) {

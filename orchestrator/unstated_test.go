@@ -186,6 +186,16 @@ func TestServerOutlastsASuccessorThatExits(t *testing.T) {
 	})
 }
 
+func TestOneTimeCommandCompletesItsUpdate(t *testing.T) {
+	simulate(t, 1, func(s *sim) {
+		s.setScript(func(*api.Task) script { return script{lives: time.Second, complete: true} })
+		s.create(simSpec(1, func(spec *api.ServiceSpec) { spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnFailure} }))
+		s.expectResults("v1 complete")
+		s.image("v2")
+		s.awaitStatus(api.UpdateStatus_COMPLETED)
+	})
+}
+
 func TestEarlierClientKeepsServerWithoutRestart(t *testing.T) {
 	simulate(t, 1, func(s *sim) {
 		s.create(simSpec(1, withoutRestartKey))

@@ -21,7 +21,7 @@ func (in Input) mayBeLostWorker(t *api.Task) bool {
 func (in Input) lostWorker(*api.Task) *satl.Problem {
 	return &satl.Problem{
 		Kind: satl.Exits, Cause: "has exited with code 0 and is not restarted, although the service has run for over a minute",
-		Advice: "If it is meant to keep running, say so" + in.how(remedy.AlwaysRestart.On()) + " If it is meant to end, say so" + in.how(remedy.NoRestart.On()),
+		Advice: "If it is meant to keep running, say so" + in.how(remedy.AlwaysRestart.On()) + " If it is meant to run once in each deploy, say so" + in.how(remedy.NoRestart.On()),
 	}
 }
 

@@ -237,10 +237,7 @@ func endsServer(s *snapshot.Snapshot, t *snapshot.Task) bool {
 	if old == nil {
 		return false
 	}
-	// Without a key restart, having kept running is enough in an update that is meant to prevent an outage.
-	guarded := s.Rollout.Config.Action == api.UpdateConfig_ROLLBACK || s.Rollout.Overlaps
-	meantToLast := old.WasServer() || facts.Lasted(t.Task) || t.MayBeBrokenServer() || guarded && facts.TaskMayComplete(t.Task)
-	if !meantToLast {
+	if !old.WasServer() && !runningShowsServer(s, t) {
 		return false
 	}
 	justFailed := !task.FailingSince(old.Task).IsZero() && task.Since(t.Task).Sub(task.StartedAt(old.Task)) < task.StableAfter
@@ -248,6 +245,16 @@ func endsServer(s *snapshot.Snapshot, t *snapshot.Task) bool {
 		return false // this update may be the repair of a one-time command
 	}
 	return !task.EndedByItself(old.Task)
+}
+
+// runningShowsServer reports whether it is evidence enough that the predecessor of a completed task has kept running.
+func runningShowsServer(s *snapshot.Snapshot, t *snapshot.Task) bool {
+	rollsBack := s.Rollout.Config.Action == api.UpdateConfig_ROLLBACK
+	if facts.TaskMayComplete(t.Task) { // in an update that is meant to prevent an outage
+		return facts.Lasted(t.Task) || rollsBack || s.Rollout.Overlaps
+	}
+	// It may as well have been a long import. A pause can be undone, but a rollback would repeat that.
+	return t.MayBeServer() && (!rollsBack || t.Slot.Live.Runs())
 }
 
 // guardsData reports whether a failure would cause a rollback that the user has not asked for, although the service has data.

@@ -101,16 +101,19 @@ func (sl *Slot) Concluded() bool { return sl.Tasks.Any(concludesRollout) }
 func (sl *Slot) HasCompleted() bool {
 	return !sl.s.Canaries.Holds && sl.Tasks.Any(func(t *Task) bool {
 		ranOnce := t.Status.State == api.TaskStateCompleted && t.State.Rollout.Proven()
-		return ranOnce && concludesRollout(t) && !t.HasOlderSpec() && !t.MayBeBrokenServer()
+		return ranOnce && concludesRollout(t) && !t.HasOlderSpec() && !mayBeBrokenServer(t)
 	})
 }
 
-// MayBeBrokenServer reports whether a completed task may be a server that failed to stay in the foreground: the user has
-// asked for restarts or the service has lasted, and its predecessor runs. Stopping that would be an outage.
-func (t *Task) MayBeBrokenServer() bool {
+// MayBeServer reports whether the user has asked for restarts after failures, or a service without the key restart has lasted.
+func (t *Task) MayBeServer() bool {
 	meantToLast := !facts.TaskMayComplete(t.Task) || facts.Lasted(t.Task)
-	return restart.PolicyOf(t.Task).Condition == api.RestartOnFailure && meantToLast && t.Slot.Live.Runs()
+	return restart.PolicyOf(t.Task).Condition == api.RestartOnFailure && meantToLast
 }
+
+// mayBeBrokenServer reports whether a completed task may be a server that failed to stay in the foreground, while its
+// predecessor runs. Stopping that would be an outage.
+func mayBeBrokenServer(t *Task) bool { return t.MayBeServer() && t.Slot.Live.Runs() }
 
 // concludesRollout reports whether a task gets no successor, and its outcome is that of the present rollout.
 func concludesRollout(t *Task) bool {

@@ -223,7 +223,11 @@ func Name(t *api.Task) string {
 // Describe returns why a task failed: its error, which includes the output of
 // the last probe, and its exit code, unless that is 0.
 func Describe(t *api.Task) string {
-	text := cmp.Or(taskstate.Of(t).Rollout.FailureReason, jobrun.Interruption(t), strings.TrimSpace(t.Status.Err), t.Status.Message)
+	text := cmp.Or(taskstate.Of(t).Rollout.FailureReason, jobrun.Interruption(t), strings.TrimSpace(t.Status.Err))
+	if text == "" && t.Status.State == api.TaskStateCompleted {
+		text = "exited with code 0" // SwarmKit only says "finished"
+	}
+	text = cmp.Or(text, t.Status.Message)
 	if c := t.Status.GetContainer(); c != nil && Ended(t) && c.ExitCode != 0 {
 		if namesCode := strings.Contains(text, fmt.Sprintf("exit (%d)", c.ExitCode)); !namesCode {
 			text += fmt.Sprintf(" (exit code %d)", c.ExitCode)
