@@ -15,11 +15,13 @@ import (
 const forwardedKey = "forwarded_cert"
 
 // forwardOnce prepares a request for the leader, in the name of its caller. A former leader must not pass on what a
-// manager has forwarded to it: the next leader would take that manager for the caller. SwarmKit's proxies mean to
-// refuse that, but ca.WithMetadataForwardTLSInfo drops their mark.
+// manager has forwarded to it: the next leader would take that manager for the caller. SwarmKit refuses that too,
+// but with a code that no caller retries.
 func forwardOnce(ctx context.Context) (context.Context, error) {
-	if len(metadata.ValueFromIncomingContext(ctx, forwardedKey)) > 0 {
+	incoming, _ := metadata.FromIncomingContext(ctx)
+	if len(incoming.Get(forwardedKey)) > 0 {
 		return nil, status.Error(codes.Unavailable, "the leader has changed: try again")
 	}
-	return ca.WithMetadataForwardTLSInfo(ctx)
+	// The leader needs the caller's metadata, such as the ID that tells a node from its clone. It replaces SwarmKit's mark.
+	return ca.WithMetadataForwardTLSInfo(metadata.NewOutgoingContext(ctx, incoming))
 }

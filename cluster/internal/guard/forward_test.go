@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 )
 
@@ -51,5 +52,29 @@ func TestRequestIsForwardedOnce(t *testing.T) {
 			t.Errorf("through %d managers: %v, want %v", hops, err, want)
 		}
 		conn = serveDispatcher(t, api.NewRaftProxyDispatcherServer(nil, supposedLeader{conn}, nil, forwardOnce))
+	}
+}
+
+// metadataServer reports the metadata of a heartbeat.
+type metadataServer struct {
+	api.DispatcherServer
+	got chan metadata.MD
+}
+
+func (s metadataServer) Heartbeat(ctx context.Context, _ *api.HeartbeatRequest) (*api.HeartbeatResponse, error) {
+	md, _ := metadata.FromIncomingContext(ctx)
+	s.got <- md
+	return &api.HeartbeatResponse{}, nil
+}
+
+func TestLeaderGetsTheCallersMetadata(t *testing.T) {
+	leader := metadataServer{got: make(chan metadata.MD, 1)}
+	follower := serveDispatcher(t, api.NewRaftProxyDispatcherServer(nil, supposedLeader{serveDispatcher(t, leader)}, nil, forwardOnce))
+	ctx := metadata.AppendToOutgoingContext(t.Context(), "run", "7")
+	if _, err := api.NewDispatcherClient(follower).Heartbeat(ctx, &api.HeartbeatRequest{}); err != nil {
+		t.Fatal(err)
+	}
+	if got := (<-leader.got).Get("run"); len(got) != 1 || got[0] != "7" {
+		t.Errorf("the leader has got %q", got)
 	}
 }
