@@ -105,7 +105,8 @@ func typeText(t types.Type) string {
 		slices.Sort(methods)
 		return "interface{" + strings.Join(methods, " ") + "}"
 	default:
-		return withoutFolders(types.TypeString(t, nil))
+		// The recorded lists have the name that Go 1.27 has made an alias.
+		return withoutFolders(strings.ReplaceAll(types.TypeString(t, nil), "encoding/json/jsontext.Value", "encoding/json.RawMessage"))
 	}
 }
 
