@@ -94,7 +94,7 @@ func aboutDroppedKey(err error) bool {
 
 // loadModel runs the steps of compose-go's loader one by one, because it refuses capital letters in a name.
 func (s *Source) loadModel(ctx context.Context, services []string) (_ *types.Project, err error) {
-	defer func() { // compose-go panics on some values of an unexpected type, such as an empty pid
+	defer func() { // compose-go panics on some values of an unexpected type
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%s: a value has the wrong type: %v", s.details.ConfigFiles[0].Filename, p)
 		}

@@ -153,7 +153,7 @@ func TestKeys(t *testing.T) {
 		{keys: `command: [printf, 'a\n']`, want: `command: - printf - a\n image`},
 		{top: "jobs: {j: {image: app, triggers: {manual: true}}}", problem: "jobs is not allowed"},
 		{keys: `command: 'app a&b "c'`, problem: "services.web.command"},
-		{keys: "pid: ", want: "image: app", problem: "pid has no effect"},
+		{keys: "pid: ", problem: "pid must be a string"},
 		{more: files{".env": "A='"}, want: "image: app", problem: "the file is skipped"},
 		{keys: "user: $A", more: files{".env": "A='"}, problem: ".env:1: a quote on this line is never closed"},
 		{keys: "user: '${NOT_SET:?name a user}'", problem: "name a user"},

@@ -3,11 +3,13 @@
 package reason
 
 import (
+	"cmp"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
+
+	"go.yaml.in/yaml/v4"
 )
 
 // Subject is the part of a Compose file that a message is about. The loaders and the daemon name it only in their texts.
@@ -49,7 +51,7 @@ var subjectForms = sync.OnceValue(func() []subjectForm {
 		unknown(`(?:\(root\) | )?[Aa]dditional propert(?:y |ies ')([^']+?)(?:'| is not allowed)`, "$1"),
 		unknown(`(\S+) [Aa]dditional propert(?:y |ies ')([^']+?)(?:'| is not allowed)`, "$1.$2"),
 		form(`(?:error while interpolating|invalid interpolation format for) (\S+?)(?:: |\.$)`, "$1", ""),
-		form(`can't set container_name and (\S+) as`, "services.$1.container_name", ""),
+		form(`services\.(\S+): can't set container_name and `, "services.$1.container_name", ""),
 		form(`services\.(\S+): invalid RestartCondition`, "services.$1.deploy.restart_policy.condition", ""),
 		form(`'?`+path+` or configs`, "$1.either", ""),
 		form(`(?:non-string key in |cannot override |service (?:volume|device|ports) )?'?`+path, "$1", ""),
@@ -165,48 +167,13 @@ type YAMLError struct {
 	Text         string // the parser's words
 }
 
-var yamlError = sync.OnceValue(func() *regexp.Regexp {
-	const mark = `(line (\d+)(?:, column (\d+))?|<unknown position>): `
-	return regexp.MustCompile(`^yaml: (?:while .*? at )?` + mark + `(?:` + mark + `)?(.*)`)
-})
-
-// countedFromZero begins the errors of the library's second stage, whose lines are one too low.
-var countedFromZero = []string{
-	"did not find expected key", "did not find expected '-'", "did not find expected ','", "did not find expected <", "did not find expected node",
-	"found duplicate %", "found incompatible YAML", "found undefined tag handle",
-}
-
-// ByteOfYAML returns the offset of the byte that go.yaml.in/yaml/v4 has refused, such as a control character, and why.
-func ByteOfYAML(message string) (offset int, why string, found bool) {
-	rest, found := strings.CutPrefix(message, "yaml: offset ")
-	digits, why, _ := strings.Cut(rest, ": ")
-	offset, err := strconv.Atoi(digits)
-	return offset, why, found && err == nil
-}
-
-// OfYAML reads an error of go.yaml.in/yaml/v4, which does not export its types.
-func OfYAML(message string) (e YAMLError, found bool) {
-	m := yamlError().FindStringSubmatch(message)
-	if m == nil {
-		return e, false
-	}
-	e.Text = m[7]
-	begins := func(text string) bool { return strings.HasPrefix(e.Text, text) }
-	number := func(digits string) int {
-		n, _ := strconv.Atoi(digits) // 0 is left out
-		return n
-	}
-	e.Began, e.Line, e.Column = number(m[2]), number(m[2]), max(number(m[3]), 1)
-	if m[4] != "" {
-		e.Line, e.Column = number(m[5]), max(number(m[6]), 1)
-	}
-	if slices.ContainsFunc(countedFromZero, begins) {
-		e.Began, e.Line = e.Began+1, e.Line+1
-	}
+// OfYAML reads an error of the parser. It finds none without a line, such as a byte that is no text.
+func OfYAML(err *yaml.LoadError) (e YAMLError, found bool) {
+	e = YAMLError{Line: err.Mark.Line, Column: max(err.Mark.Column, 1), Began: cmp.Or(err.ContextMark.Line, err.Mark.Line), Text: err.Message}
 	for text, kind := range syntaxTexts {
-		if begins(text) {
+		if strings.HasPrefix(e.Text, text) {
 			e.Kind = kind
 		}
 	}
-	return e, e.Began > 0 && e.Line > 0
+	return e, e.Line > 0
 }

@@ -4,6 +4,7 @@ package fileline
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -26,10 +27,14 @@ func (f *Files) syntaxError() string {
 		if i := slices.IndexFunc(one.lines(), func(line string) bool { return strings.HasPrefix(line, "<<<<<<< ") }); i >= 0 {
 			return one.at(i+1) + ": a merge conflict begins on this line: keep one of its two versions, and remove the markers <<<<<<<, ======= and >>>>>>>"
 		}
-		if offset, why, ok := reason.ByteOfYAML(one.err.Error()); ok && offset <= len(one.text) {
-			return one.at(1+bytes.Count(one.text[:offset], []byte("\n"))) + ": " + why
+		refusal, ok := errors.AsType[*yaml.LoadError](one.err)
+		if !ok {
+			return ""
 		}
-		e, ok := reason.OfYAML(one.err.Error())
+		if offset := refusal.Mark.Index; refusal.Stage == yaml.ReaderStage && offset <= len(one.text) { // such as a control character
+			return one.at(1+bytes.Count(one.text[:offset], []byte("\n"))) + ": " + refusal.Message
+		}
+		e, ok := reason.OfYAML(refusal)
 		if !ok {
 			return ""
 		}
