@@ -47,10 +47,10 @@ func TestTraffic(t *testing.T) {
 
 func TestFailuresOfEarlierReleases(t *testing.T) {
 	for text, want := range map[string]Condition{
-		"task: non-zero exit (1)":                                                          {Cause: Exited},
-		"task: non-zero exit (137): killed: out of memory":                                 {Cause: OutOfMemory},
-		"the machine restarted":                                                            {Cause: MachineRestarted},
-		"task: non-zero exit (-1): the machine restarted":                                  {Cause: MachineRestarted},
+		"task: non-zero exit (1)":                          {Cause: Exited},
+		"task: non-zero exit (137): killed: out of memory": {Cause: OutOfMemory},
+		"the machine restarted":                            {Cause: MachineRestarted},
+		"task: non-zero exit (-1): the machine restarted":  {Cause: MachineRestarted},
 		"task: non-zero exit (1); not counted: requires db, which has only just come back": {Cause: Exited, Outage: Outage{"db", true}},
 		"unhealthy: last exit code 1: not counted: requires login":                         {Cause: Unhealthy},
 		"unhealthy: last exit code 1: killed: out of memory":                               {Cause: Unhealthy},

@@ -11,8 +11,8 @@ import (
 // The fake refuses what pfctl refuses, and whatever it does not support.
 func TestParseRefuses(t *testing.T) {
 	for text, want := range map[string]string{
-		"rdr pass inet proto tcp from any to any port 80 -> <t> port 80 round-robin\nset skip on lo0":                  "stdin:2: Rules must be in order",
-		"block drop in quick from any to any\nnat on vtnet0 inet from 10.0.0.0/8 to any -> (vtnet0)":                   "stdin:2: Rules must be in order",
+		"rdr pass inet proto tcp from any to any port 80 -> <t> port 80 round-robin\nset skip on lo0": "stdin:2: Rules must be in order",
+		"block drop in quick from any to any\nnat on vtnet0 inet from 10.0.0.0/8 to any -> (vtnet0)":  "stdin:2: Rules must be in order",
 		"no rdr inet from any to any port 80":                                                                          "port only applies to tcp/udp/sctp",
 		"table <" + strings.Repeat("x", 32) + "> persist":                                                              "syntax error",
 		"rdr pass inet proto tcp from any to any port 80":                                                              "syntax error",

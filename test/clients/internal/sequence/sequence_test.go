@@ -40,10 +40,10 @@ func TestSeedsRepeatAndParse(t *testing.T) {
 
 func TestParseNamesMistakes(t *testing.T) {
 	for text, want := range map[string]string{
-		"service a":                                  "no command",
-		"service a volume=tape":                      "unknown setting",
-		"service a\nreboot a":                        "unknown verb",
-		"service a\ncrash b":                         "no service b",
+		"service a":             "no command",
+		"service a volume=tape": "unknown setting",
+		"service a\nreboot a":   "unknown verb",
+		"service a\ncrash b":    "no service b",
 		"service a\nservice b healthy=a\ncompose up": "no probe",
 		"service a\ncompose up\n\tcolor a: red":      "unknown fact",
 		"\texit: 0":                                  "line 1",
