@@ -5,9 +5,9 @@ package terminal
 import (
 	"strings"
 
+	"charm.land/cvt"
 	uv "github.com/charmbracelet/ultraviolet"
 	"github.com/charmbracelet/x/ansi"
-	"github.com/charmbracelet/x/vt"
 )
 
 // Look is the colour or intensity of a text.
@@ -55,7 +55,7 @@ func (f Frame) Shows(look Look, text string) bool {
 	return false
 }
 
-func linesOf(e *vt.Emulator) (lines []Line) {
+func linesOf(e *cvt.Emulator) (lines []Line) {
 	for y := range e.ScrollbackLen() {
 		lines = append(lines, lineOf(e.Width(), func(x int) *uv.Cell { return e.ScrollbackCellAt(x, y) }))
 	}

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/charmbracelet/x/vt"
+	"charm.land/cvt"
 	"github.com/creack/pty"
 
 	"satld/test/testutil"
@@ -32,7 +32,7 @@ type Terminal struct {
 	cmd    *exec.Cmd
 
 	mu       sync.Mutex
-	emulator *vt.Emulator
+	emulator *cvt.Emulator
 	raw      strings.Builder
 	frames   []Frame
 }
@@ -62,7 +62,7 @@ func Open(t *testing.T, columns, rows uint16) *Terminal {
 	if err := pty.Setsize(master, &pty.Winsize{Cols: columns, Rows: rows}); err != nil {
 		t.Fatal(err)
 	}
-	s := &Terminal{TTY: tty, t: t, master: master, read: make(chan struct{}), emulator: vt.NewEmulator(int(columns), int(rows))}
+	s := &Terminal{TTY: tty, t: t, master: master, read: make(chan struct{}), emulator: cvt.NewEmulator(int(columns), int(rows))}
 	go func() {
 		defer close(s.read)
 		_, _ = io.Copy(emulated{s}, master) // Linux ends the output with an error
