@@ -44,7 +44,7 @@ func (c *Client) connections(registry, host string, insecure bool) (http.RoundTr
 	if err != nil {
 		return nil, err
 	}
-	config.InsecureSkipVerify = key.insecure
+	config.InsecureSkipVerify = key.insecure //nolint:gosec // only for loopback, and for insecure_registries
 	c.transports[key] = &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: c.connect, TLSClientConfig: config, TLSHandshakeTimeout: tlsTimeout, ForceAttemptHTTP2: true,
 		MaxIdleConns: 32, MaxIdleConnsPerHost: 8, IdleConnTimeout: 30 * time.Second, ExpectContinueTimeout: time.Second,
