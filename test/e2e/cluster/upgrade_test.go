@@ -38,7 +38,7 @@ func TestUpgrade(t *testing.T) {
 			t.Run("socket", func(t *testing.T) { testUpgradeWithSocket(t, release) })
 			if slices.Contains([]string{"9a80fcb", "3095a71", "c985597"}, filepath.Base(release)) { // later ones know addresses
 				t.Run("addresses", func(t *testing.T) { testAddressesWithRelease(t, release) })
-			} else {
+			} else if slices.Contains([]string{"08cc460", "bf36332", "a70d7a8"}, filepath.Base(release)) { // later ones share ports
 				t.Run("aliases", func(t *testing.T) { testAliasesWithRelease(t, release) })
 			}
 			if !slices.Contains([]string{"9a80fcb", "3095a71", "c985597"}, filepath.Base(release)) { // these have no migrations
