@@ -15,7 +15,6 @@ import (
 	"github.com/mattn/go-shellwords"
 	"github.com/sirupsen/logrus"
 
-	"satld/cmd/satl/internal/fileline"
 	"satld/internal/host/platform"
 	"satld/internal/model/depends"
 	"satld/internal/model/taskopts"
@@ -39,14 +38,6 @@ func guardValues(file mapping) error {
 			}
 			if items != nil {
 				parent[key] = items
-			}
-		})
-	}
-	// It takes a size such as 1e8 for 0. CheckValues has refused fractions.
-	for _, pattern := range fileline.SizeKeys {
-		each(file, "services.*."+pattern, func(parent mapping, key, _ string) {
-			if size, ok := parent[key].(float64); ok {
-				parent[key] = strconv.FormatFloat(size, 'f', 0, 64)
 			}
 		})
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/sirupsen/logrus"
 )
 
-// SizeKeys are the keys of a service whose numbers are bytes.
-var SizeKeys = []string{"mem_limit", "mem_reservation", "memswap_limit", "shm_size", "build.shm_size", "deploy.resources.*.memory", "volumes.*.tmpfs.size"}
+// sizeKeys are the keys of a service whose numbers are bytes.
+var sizeKeys = []string{"mem_limit", "mem_reservation", "memswap_limit", "shm_size", "build.shm_size", "deploy.resources.*.memory", "volumes.*.tmpfs.size"}
 
 // countKeys are the other keys of a service of whose numbers the loaders would drop a fraction.
 var countKeys = []string{
@@ -36,7 +36,7 @@ func (f *Files) CheckValues() error {
 		for _, rule := range []struct {
 			keys    []string
 			problem func(node) string
-		}{{SizeKeys, f.sizeProblem}, {countKeys, f.countProblem}, {ulimitKeys, ulimitProblem}, {modeKeys, modeProblem}, {[]string{"volumes.*"}, f.readOnlyProblem}} {
+		}{{sizeKeys, f.sizeProblem}, {countKeys, f.countProblem}, {ulimitKeys, ulimitProblem}, {modeKeys, modeProblem}, {[]string{"volumes.*"}, f.readOnlyProblem}} {
 			for _, key := range rule.keys {
 				if err := checkScalars(definitions, "services."+service, key, rule.problem); err != nil {
 					return err
