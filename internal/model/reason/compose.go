@@ -3,13 +3,10 @@
 package reason
 
 import (
-	"cmp"
 	"regexp"
 	"strconv"
 	"strings"
 	"sync"
-
-	"go.yaml.in/yaml/v4"
 )
 
 // Subject is the part of a Compose file that a message is about. The loaders and the daemon name it only in their texts.
@@ -125,55 +122,4 @@ func SubjectOf(message string) (s Subject, found bool) {
 // dotted turns services[web].ports[0] into services.web.ports.0.
 func dotted(path string) string {
 	return strings.NewReplacer(".[]", ".[]", ".[", ".", "[", ".", "]", "").Replace(path)
-}
-
-// Syntax is a kind of mistake in the syntax of YAML.
-type Syntax int
-
-// The kinds.
-const (
-	OtherSyntax   Syntax = iota
-	BadCharacter         // it cannot begin a value
-	BadTab               // in the indentation
-	Misaligned           // the next key or item was expected
-	ExtraColon           // a colon follows a value
-	MissingColon         // a key has none
-	OpenQuote            // a quoted value has no end
-	OpenBracket          // a list or mapping in brackets has no end
-	BadEscape            // in double quotes
-	UnknownAnchor        // an alias has no anchor
-)
-
-var syntaxTexts = map[string]Syntax{
-	"found character that cannot start any token": BadCharacter,
-	"found a tab character":                       BadTab,
-	"did not find expected key":                   Misaligned,
-	"did not find expected '-' indicator":         Misaligned,
-	"did not find expected <document start>":      Misaligned,
-	"block sequence entries are not allowed":      Misaligned,
-	"mapping values are not allowed":              ExtraColon,
-	"could not find expected ':'":                 MissingColon,
-	"found unexpected end of stream":              OpenQuote,
-	"did not find expected ',' or":                OpenBracket,
-	"found unknown escape character":              BadEscape,
-	"unknown anchor":                              UnknownAnchor,
-}
-
-// YAMLError is an error of the parser. Lines and columns begin at 1.
-type YAMLError struct {
-	Kind         Syntax
-	Line, Column int    // where the parser gave up
-	Began        int    // the line on which the block or value began that it was reading
-	Text         string // the parser's words
-}
-
-// OfYAML reads an error of the parser. It finds none without a line, such as a byte that is no text.
-func OfYAML(err *yaml.LoadError) (e YAMLError, found bool) {
-	e = YAMLError{Line: err.Mark.Line, Column: max(err.Mark.Column, 1), Began: cmp.Or(err.ContextMark.Line, err.Mark.Line), Text: err.Message}
-	for text, kind := range syntaxTexts {
-		if strings.HasPrefix(e.Text, text) {
-			e.Kind = kind
-		}
-	}
-	return e, e.Line > 0
 }

@@ -13,8 +13,6 @@ import (
 	"github.com/compose-spec/compose-go/v2/schema"
 	"github.com/compose-spec/compose-go/v2/tree"
 	"go.yaml.in/yaml/v4"
-
-	"satld/internal/model/reason"
 )
 
 // syntaxError describes the first file that is not YAML. It returns "" if all are, or if the parser names no line.
@@ -34,7 +32,7 @@ func (f *Files) syntaxError() string {
 		if offset := refusal.Mark.Index; refusal.Stage == yaml.ReaderStage && offset <= len(one.text) { // such as a control character
 			return one.at(1+bytes.Count(one.text[:offset], []byte("\n"))) + ": " + refusal.Message
 		}
-		e, ok := reason.OfYAML(refusal)
+		e, ok := parserErrorOf(refusal)
 		if !ok {
 			return ""
 		}
@@ -78,7 +76,7 @@ const noBreakSpace, hasNoBreakSpace = "\u00a0", " has a no-break space, which YA
 var misplacedSpace = regexp.MustCompile(`^[ -]*([\w.-]+:)?` + noBreakSpace)
 
 // explain returns the line of a mistake, and what to do about it.
-func explain(e reason.YAMLError, lines []string) (line int, text string) {
+func explain(e parserError, lines []string) (line int, text string) {
 	const noKey = "this line is neither a key nor an item: write 'key: value' or '- item', each with its space"
 	e.Line = min(e.Line, len(lines))
 	written := lines[e.Line-1]
@@ -93,30 +91,30 @@ func explain(e reason.YAMLError, lines []string) (line int, text string) {
 	}
 	bare := bareWords(lines[:e.Line-1])
 	switch {
-	case e.Kind == reason.BadTab, e.Kind == reason.BadCharacter && strings.HasPrefix(rest, "\t"):
+	case e.Kind == badTab, e.Kind == badCharacter && strings.HasPrefix(rest, "\t"):
 		return e.Line, "this line has a tab, which YAML does not allow here: use spaces instead"
-	case e.Kind == reason.BadCharacter:
+	case e.Kind == badCharacter:
 		return e.Line, fmt.Sprintf("a value cannot begin with %.1q: put it in quotes", rest)
-	case e.Kind == reason.MissingColon:
+	case e.Kind == missingColon:
 		return e.Began, noKey
-	case e.Kind == reason.ExtraColon && strings.Contains(before, ": "):
+	case e.Kind == extraColon && strings.Contains(before, ": "):
 		return e.Line, "a colon in this value would begin another key: put the value in quotes"
-	case bare > 0 && (e.Kind == reason.ExtraColon || e.Kind == reason.Misaligned && beginsLine && indentOf(written) > indentOf(lines[bare-1])):
+	case bare > 0 && (e.Kind == extraColon || e.Kind == misaligned && beginsLine && indentOf(written) > indentOf(lines[bare-1])):
 		return bare, noKey
-	case e.Kind == reason.OpenQuote:
+	case e.Kind == unclosedQuote:
 		return e.Began, "a quote on this line is never closed"
-	case e.Kind == reason.OpenBracket:
+	case e.Kind == unclosedBracket:
 		return e.Began, "a bracket on this line is never closed, or a comma or a quote is missing after it"
-	case e.Kind == reason.BadEscape:
+	case e.Kind == badEscape:
 		return e.Line, "a backslash in double quotes begins an escape: double it, or use single quotes"
-	case e.Kind == reason.UnknownAnchor:
+	case e.Kind == unknownAnchor:
 		return e.Line, e.Text + ": define it with & further up in this file, or put the value in quotes"
-	case e.Kind == reason.Misaligned && !beginsLine:
+	case e.Kind == misaligned && !beginsLine:
 		if open := openQuote(lines[:e.Line-1], e.Began); open > 0 {
 			return open, "a quote on this line is never closed"
 		}
 		return e.Line, fmt.Sprintf("unexpected %q: put the whole value in quotes, or begin a new line", rest)
-	case e.Kind != reason.Misaligned && e.Kind != reason.ExtraColon:
+	case e.Kind != misaligned && e.Kind != extraColon:
 		return e.Line, "invalid YAML: " + e.Text
 	}
 	if mixesItemsAndKeys(lines[:e.Line]) {
@@ -125,7 +123,7 @@ func explain(e reason.YAMLError, lines []string) (line int, text string) {
 	if line, spaces, ok := reindent(lines, e.Line); ok {
 		return line, fmt.Sprintf("wrong indentation: begin this line with %d spaces instead of %d", spaces, indentOf(lines[line-1]))
 	}
-	if e.Kind == reason.ExtraColon {
+	if e.Kind == extraColon {
 		return e.Line, "this line continues the value above it: indent both alike, or remove that value"
 	}
 	return e.Line, "this line does not line up with those above it: indent all keys or items of a block by the same number of spaces"
