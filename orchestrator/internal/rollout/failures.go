@@ -249,12 +249,12 @@ func endsServer(s *snapshot.Snapshot, t *snapshot.Task) bool {
 
 // runningShowsServer reports whether it is evidence enough that the predecessor of a completed task has kept running.
 func runningShowsServer(s *snapshot.Snapshot, t *snapshot.Task) bool {
-	rollsBack := s.Rollout.Config.Action == api.UpdateConfig_ROLLBACK
+	wouldRollBack := s.Rollout.Config.Action == api.UpdateConfig_ROLLBACK
 	if facts.TaskMayComplete(t.Task) { // in an update that is meant to prevent an outage
-		return facts.Lasted(t.Task) || rollsBack || s.Rollout.Overlaps
+		return facts.Lasted(t.Task) || wouldRollBack || s.Rollout.Overlaps
 	}
 	// It may as well have been a long import. A pause can be undone, but a rollback would repeat that.
-	return t.MayBeServer() && (!rollsBack || t.Slot.Live.Runs())
+	return t.MayBeServer() && (!wouldRollBack || t.Slot.Live.Runs())
 }
 
 // guardsData reports whether a failure would cause a rollback that the user has not asked for, although the service has data.
