@@ -79,6 +79,30 @@ func TestSubnetOfRemovedNetwork(t *testing.T) {
 	}
 }
 
+// The old network can be removed in the background just after it has kept the new one out.
+func TestSubnetFreedDuringTheJoin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, withLeader)
+		defer b.close()
+		b.nets.used = "overlay1"
+		for _, id := range []string{"overlay1", "overlay2"} {
+			node := &api.Node{ID: "here", Attachments: []*api.NetworkAttachment{{Network: overlayNetwork(id), Addresses: []string{"10.89.16.2/24"}}}}
+			if err := b.node.Configure(t.Context(), node); err != nil {
+				t.Fatal(err)
+			}
+		}
+		synctest.Wait()
+		b.nets.removedAtConflict = true
+		id, _, err := b.node.Create(t.Context(), CreateRequest{Name: "one", Config: &container.Config{Image: "app:1"}, Endpoints: []Endpoint{{NetworkID: "overlay2"}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := b.node.Start(t.Context(), id); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // A container of `run` gets its address in an overlay network from the cluster once, keeps it over
 // restarts without asking again, and gives it back when it is removed.
 func TestContainerInAnOverlay(t *testing.T) {

@@ -25,6 +25,8 @@ type fakeNetworks struct {
 	places   map[string][]network.Place // requested places, by container
 	used     string                     // an overlay network that has containers
 
+	removedAtConflict bool // a network is gone as soon as another has overlapped it
+
 	attachErr error
 	sockets   func() (sockets.Sample, error) // nil: there are none
 	servers   func() []sockets.Server        // nil: they are not known
@@ -122,6 +124,9 @@ func (f *fakeNetworks) Ensure(_ context.Context, n network.Network) (network.Net
 		defer f.mu.Unlock()
 		for _, o := range f.overlays {
 			if o.ID != n.ID && o.Subnet.Overlaps(n.Subnet) {
+				if f.removedAtConflict {
+					delete(f.overlays, o.ID)
+				}
 				return n, errdefs.ErrConflict.WithMessage("subnet overlaps that of " + o.ID)
 			}
 		}

@@ -279,11 +279,13 @@ func (m *networkSetup) await(ctx context.Context, id, name string) error {
 			return nil
 		}
 		if at := m.attachment(id); at != nil {
+			// Before the join: retryLeft may remove the network that it conflicts with at any moment.
+			left := m.removeLeft(ctx)
 			ok, err := m.join(ctx, at)
 			if err != nil {
 				err = fmt.Errorf("join overlay network %s: %w", name, err)
 			}
-			if ok && err == nil || err != nil && !(cerrdefs.IsConflict(err) && m.removeLeft(ctx)) {
+			if ok && err == nil || err != nil && !(left && cerrdefs.IsConflict(err)) {
 				return err
 			}
 			overlap = err
