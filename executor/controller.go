@@ -132,7 +132,6 @@ func (c *controller) prepare(ctx context.Context) error {
 	if nameJailsByTask {
 		rec.Jail = rec.TaskID
 	}
-	c.executor.specs.setHostname(&rec)
 	rec.TaskHostname = swarmspec.Hostname(c.task(), c.executor.description())
 	if err := c.executor.networkSetup.ensure(ctx, c.task().Networks); err != nil {
 		return err
@@ -153,6 +152,7 @@ func (c *controller) prepare(ctx context.Context) error {
 	if err := c.executor.specs.resolveMounts(&rec, nil); err != nil {
 		return err
 	}
+	c.executor.specs.setHostname(&rec)
 	inheritVolumes(&rec, replica.VolumesOf(c.task()))
 	ctr := newContainer(rec)
 	c.own(ctr)

@@ -20,7 +20,7 @@ import (
 // after the runtime has created mount points in them, because a jail's are removed with it.
 func (v *containerVolumes) notePristine(ctx context.Context, c *Container) error {
 	rec := c.record()
-	// Any task of the service becomes its replica if a scale-down leaves only that one.
+	// A leader of release 0.7.0 gives a further replica no ID, so it may get one later.
 	t := c.assignment()
 	mayBecomeReplica := t != nil && replica.In(t.ServiceAnnotations.Labels) != ""
 	if !rec.Started.IsZero() || rec.Replica == "" && !mayBecomeReplica {

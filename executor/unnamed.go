@@ -136,7 +136,7 @@ func (v *containerVolumes) watching(ctx context.Context, c *Container, step func
 	return ctx.Err()
 }
 
-// claimLate claims the volumes of a task that has become the replica while it runs, as after a scale-down.
+// claimLate claims the volumes of a task that has got its replica.ID while it runs.
 func (v *containerVolumes) claimLate(ctx context.Context, c *Container) {
 	if !c.claimsUnwritten() || !c.record().State.Live() {
 		return

@@ -24,26 +24,31 @@ import (
 
 // The planners of this file change tasks in place, so that these need no restart.
 
-// planReplicaIDs gives the replica's ID to the tasks that are older than it, so that they keep their volumes.
+// planReplicaIDs gives their IDs to the tasks that are older than the service's, so that they keep their volumes,
+// and to a task that has become the first replica.
 func planReplicaIDs(s *snapshot.Snapshot) (intents []intent.Intent) {
-	id := replica.In(s.Service.Spec.Annotations.Labels)
-	if id == "" || s.Global {
+	service := replica.In(s.Service.Spec.Annotations.Labels)
+	if service == "" || s.Global {
 		return nil
 	}
-	number := s.IdentifiedSlot()
 	for _, t := range s.Live {
-		if t.Slot.Number != number || replica.Of(t.Task) != "" {
+		own, wanted := replica.Of(t.Task), s.ReplicaIn(t.Slot.Number, service)
+		due := own == "" && !t.Slot.Surplus || own.IsFurther() && wanted.IsFirst()
+		if !due || renewed(s, t, service) {
 			continue
 		}
-		renewed := t.Spec.ForceUpdate != s.Service.Spec.Task.ForceUpdate && id != replica.OfContainer(swarmspec.ContainerID(t.ID))
-		if renewed {
-			continue // the ID is meant to leave its volumes behind
-		}
 		identified := t.Edit()
-		identified.Annotations.Labels = id.Put(t.Annotations.Labels)
+		identified.Annotations.Labels = wanted.Put(t.Annotations.Labels)
 		intents = append(intents, intent.Update("task keeps its volumes", identified))
 	}
 	return intents
+}
+
+// renewed reports whether the ID of a service is meant to leave the volumes of a task behind. One that is taken from
+// a container of the service is not.
+func renewed(s *snapshot.Snapshot, t *snapshot.Task, service replica.ID) bool {
+	gaveID := func(o *snapshot.Task) bool { return replica.OfContainer(swarmspec.ContainerID(o.ID)) == service }
+	return t.Spec.ForceUpdate != s.Service.Spec.Task.ForceUpdate && !s.Tasks.Any(gaveID)
 }
 
 // planProbeFit passes what is known about the probe of the image to the live tasks that know less.

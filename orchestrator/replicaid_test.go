@@ -3,6 +3,7 @@
 package orchestrator
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -45,6 +46,53 @@ func TestRollbackKeepsTheReplicaInUse(t *testing.T) {
 		rollout.CarryReplicaID(snapshot.New(s, epoch), &target, true)
 		if got := replica.In(target.Annotations.Labels); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+// inSlot returns a task of a replica. Its unnamed volume has the name of its ID.
+func inSlot(slot uint64, id replica.ID, state api.TaskState, hasVolume bool) *api.Task {
+	t := taskAt(slot, "n1", state, time.Hour)
+	if hasVolume {
+		t.Annotations.Labels = map[string]string{replica.LabelVolumes: replica.Volumes{"/data": string(id)}.String()}
+	}
+	t.Annotations.Labels = id.Put(t.Annotations.Labels)
+	return t
+}
+
+func TestReplicaOfEachSlot(t *testing.T) {
+	const id, runs, starts = replica.ID("c47a09e1b2d3"), api.TaskStateRunning, api.TaskStatePreparing
+	for name, c := range map[string]struct {
+		replicas uint64
+		tasks    []*api.Task
+		want     map[uint64]replica.ID
+	}{
+		"new service":     {2, nil, map[uint64]replica.ID{1: id, 2: id + "-2"}},
+		"older tasks":     {2, []*api.Task{inSlot(2, "", runs, false), inSlot(5, "", runs, false)}, map[uint64]replica.ID{2: id, 5: id + "-5"}},
+		"first elsewhere": {2, []*api.Task{inSlot(3, id, runs, true)}, map[uint64]replica.ID{1: id + "-1", 3: id}},
+
+		"a survivor without data becomes the first": {1, []*api.Task{inSlot(2, id+"-2", runs, false)}, map[uint64]replica.ID{2: id}},
+		"one with data does not":                    {1, []*api.Task{inSlot(2, id+"-2", runs, true)}, map[uint64]replica.ID{2: id + "-2"}},
+		"nor one that may be about to claim":        {1, []*api.Task{inSlot(2, id+"-2", starts, false)}, map[uint64]replica.ID{2: id + "-2"}},
+		"nor a surplus one":                         {1, []*api.Task{inSlot(1, "", starts, false), inSlot(2, "", runs, false)}, map[uint64]replica.ID{2: id}},
+	} {
+		s := snapshot.New(View{Service: serviceOf(c.replicas), Nodes: upNodes("n1"), Tasks: c.tasks}, epoch)
+		for slot, want := range c.want {
+			if got := s.ReplicaIn(slot, id); got != want {
+				t.Errorf("%s: slot %d has replica %s, want %s", name, slot, got, want)
+			}
+		}
+	}
+}
+
+func TestScaleDownOfReplicasWithData(t *testing.T) {
+	id := replica.NewID()
+	for secondState, want := range map[api.TaskState]uint64{api.TaskStateRunning: 3, api.TaskStatePending: 2} {
+		first, second, third := inSlot(1, id, api.TaskStateRunning, true), inSlot(2, id.Further(2), secondState, true), inSlot(3, id.Further(3), api.TaskStateRunning, true)
+		second.Meta.CreatedAt = timestamp(epoch)
+		v := View{Service: serviceOf(2), Nodes: upNodes("n1"), Tasks: []*api.Task{first, second, third}}
+		if surplus := surplusOf(v); !slices.Equal(surplus, []uint64{want}) {
+			t.Errorf("the second replica is %v: surplus slots %v, want %d", secondState, surplus, want)
 		}
 	}
 }

@@ -34,13 +34,29 @@ func (p *volumePlacer) lacksUnnamed(t *api.Task) bool {
 
 // keptUnnamed returns the unnamed volumes of all services, also of stopped ones, as keys.
 func keptUnnamed(v allocView) map[string]string {
-	kept := make(map[string]string)
+	services := make(map[replica.ID]bool)
 	for _, s := range v.services {
 		for _, spec := range swarmspec.Serving(s) {
-			for _, c := range v.volumes.Unnamed[replica.In(spec.Annotations.Labels)].Chosen {
-				kept[c.Name] = ""
-			}
+			services[replica.In(spec.Annotations.Labels)] = true
+		}
+	}
+	kept := make(map[string]string)
+	for id, u := range v.volumes.Unnamed {
+		if !services[id.First()] {
+			continue
+		}
+		for _, c := range u.Chosen {
+			kept[c.Name] = ""
 		}
 	}
 	return kept
+}
+
+// servicesWithUnnamed returns the IDs of the services in which a replica keeps an unnamed volume.
+func (v *allocView) servicesWithUnnamed() map[replica.ID]bool {
+	services := make(map[replica.ID]bool)
+	for id := range v.volumes.Unnamed {
+		services[id.First()] = true
+	}
+	return services
 }

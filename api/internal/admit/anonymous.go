@@ -28,7 +28,7 @@ func anonymousVolumeWarnings(spec *swarm.ServiceSpec, ofImage map[string]struct{
 		return nil
 	}
 	d := traits.Describe(traits.FromRequest(spec), traits.Seen{ImageVolumes: slices.Collect(maps.Keys(ofImage))})
-	if len(d.Scratch) == 0 || d.Keeps && d.Single {
+	if len(d.Scratch) == 0 || d.Keeps {
 		return nil
 	}
 	return []string{fmt.Sprintf("service %s: each new task loses the files in %s: to keep them, mount a named volume there", spec.Name, strings.Join(d.Scratch, ", "))}
@@ -40,22 +40,14 @@ func (k *Checker) UnnamedWarnings(next *api.ServiceSpec, current *api.Service) (
 	if current == nil {
 		return nil
 	}
-	name, seen := current.Spec.Annotations.Name, traits.Seen{Unnamed: k.unnamedOf(current)}
-	var kept []api.Mount
-	if next != nil {
-		kept = traits.Describe(traits.FromStore(next), seen).Volumes()
-	}
-	for _, data := range traits.Describe(traits.FromStore(&current.Spec), seen).Data {
-		if data.Kind != traits.Unnamed || slices.ContainsFunc(kept, func(m api.Mount) bool { return m.Source == data.Mount.Source }) {
-			continue
-		}
-		warnings = append(warnings, escape.Line(fmt.Sprintf("WARNING: service %s leaves its data in %s behind: a rollback returns to it, "+
-			"and `satl volume clone %s NAME` copies it to a named volume", name, data, data.Mount.Source)))
+	name, ofReplicas := current.Spec.Annotations.Name, k.unnamedOfEach(current)
+	for _, unnamed := range ofReplicas {
+		warnings = append(warnings, leftBehindWarnings(&current.Spec, next, traits.Seen{Unnamed: unnamed})...)
 	}
 	if next == nil {
 		return warnings
 	}
-	warnings = append(warnings, renewalWarnings(&current.Spec, next, seen)...)
+	warnings = append(warnings, renewalWarnings(&current.Spec, next, ofReplicas)...)
 	if traits.OfService(next).Order != traits.ChosenStartFirst {
 		return warnings
 	}
@@ -66,15 +58,33 @@ func (k *Checker) UnnamedWarnings(next *api.ServiceSpec, current *api.Service) (
 	return warnings
 }
 
+// leftBehindWarnings names the unnamed volumes of a replica that the next spec, which may be nil, does not mount.
+func leftBehindWarnings(current, next *api.ServiceSpec, seen traits.Seen) (warnings []string) {
+	var kept []api.Mount
+	if next != nil {
+		kept = traits.Describe(traits.FromStore(next), seen).Volumes()
+	}
+	for _, data := range traits.Describe(traits.FromStore(current), seen).Data {
+		if data.Kind != traits.Unnamed || slices.ContainsFunc(kept, func(m api.Mount) bool { return m.Source == data.Mount.Source }) {
+			continue
+		}
+		warnings = append(warnings, fmt.Sprintf("WARNING: service %s leaves its data in %s behind: a rollback returns to it, "+
+			"and `satl volume clone %s NAME` copies it to a named volume", current.Annotations.Name, data, data.Mount.Source))
+	}
+	return escape.Lines(warnings)
+}
+
 // renewalWarnings names what a renewal leaves behind, because no rollback returns to that.
-func renewalWarnings(current, next *api.ServiceSpec, seen traits.Seen) (warnings []string) {
+func renewalWarnings(current, next *api.ServiceSpec, ofReplicas []replica.Volumes) (warnings []string) {
 	name, id := current.Annotations.Name, replica.In(current.Annotations.Labels)
 	if id == "" || revision.ReplicaAfter(current, next) == id {
 		return nil
 	}
-	for _, target := range slices.Sorted(maps.Keys(seen.Unnamed)) {
-		warnings = append(warnings, fmt.Sprintf("WARNING: service %s gets an empty volume at %s: `satl volume clone %s NAME` copies its former data to a named volume",
-			name, target, seen.Unnamed[target]))
+	for _, unnamed := range ofReplicas {
+		for _, target := range slices.Sorted(maps.Keys(unnamed)) {
+			warnings = append(warnings, fmt.Sprintf("WARNING: service %s gets an empty volume at %s: `satl volume clone %s NAME` copies its former data to a named volume",
+				name, target, unnamed[target]))
+		}
 	}
 	if data, writes := traits.OfService(next).Written(); writes && next.Task.GetContainer().Hostname == "" {
 		warnings = append(warnings, fmt.Sprintf("WARNING: service %s gets a new hostname: if the data in %s is stored under the hostname, as RabbitMQ's is, "+
@@ -102,15 +112,31 @@ func (k *Checker) keptUnnamed(next *api.ServiceSpec, current *api.Service) (name
 	return hold.Name, held
 }
 
-// unnamedOf returns the unnamed volumes in which the tasks of a service keep data.
-func (k *Checker) unnamedOf(s *api.Service) (unnamed replica.Volumes) {
+// unnamedOf returns the unnamed volumes of a service's first replica that has any.
+func (k *Checker) unnamedOf(s *api.Service) replica.Volumes {
+	if ofReplicas := k.unnamedOfEach(s); len(ofReplicas) > 0 {
+		return ofReplicas[0]
+	}
+	return nil
+}
+
+// unnamedOfEach returns the unnamed volumes in which the tasks of a service keep data, for each replica that has any.
+func (k *Checker) unnamedOfEach(s *api.Service) (ofReplicas []replica.Volumes) {
 	if replica.In(s.Spec.Annotations.Labels) == "" {
 		return nil
 	}
+	byID := map[replica.ID]replica.Volumes{}
 	k.Cluster.Store().View(func(tx store.ReadTx) {
-		unnamed = traits.SeenBy(traits.Current(storepeek.TasksOf(tx, s.ID))...).Unnamed
+		for _, t := range traits.Current(storepeek.TasksOf(tx, s.ID)) {
+			if replica.HasVolumes(t) {
+				byID[replica.Of(t)] = replica.VolumesOf(t)
+			}
+		}
 	})
-	return unnamed
+	for _, id := range slices.Sorted(maps.Keys(byID)) {
+		ofReplicas = append(ofReplicas, byID[id])
+	}
+	return ofReplicas
 }
 
 // checkReplicaID refuses a copy of another service's replica.ID, with which both would write to the same volumes.
@@ -118,6 +144,9 @@ func (k *Checker) checkReplicaID(spec *swarm.ServiceSpec) error {
 	id := replica.In(spec.Labels)
 	if id == "" {
 		return nil
+	}
+	if id.IsFurther() {
+		return fault.Invalid("label %s=%s names one replica of another service: leave it out", replica.Label, id)
 	}
 	for _, s := range objects.Services(k.Cluster) {
 		if other := s.Spec.Annotations; other.Name != spec.Name && replica.In(other.Labels) == id {

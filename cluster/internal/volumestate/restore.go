@@ -62,7 +62,7 @@ func runsWithout(tx store.ReadTx, o Offer, name string) (bool, error) {
 	}
 	for s := range storepeek.EachService(tx) {
 		if task := composeTask(&s.Spec); task.Stack == o.Project && task.Is(o.Key) {
-			u, err := unnamedOf(tx, replica.In(s.Spec.Annotations.Labels))
+			u, err := unnamedOf(tx, o.Replica.Under(replica.In(s.Spec.Annotations.Labels)))
 			return u.Volumes()[o.Target] != name, err
 		}
 	}
@@ -77,9 +77,9 @@ func composeTask(spec *api.ServiceSpec) replica.Task {
 // Restoration is what a new service gets from copies of volumes. The zero value is nothing.
 type Restoration struct {
 	service string
-	from    replica.Mark // the latest among the copies
+	from    replica.Mark // the latest among the copies, with the ID of its service
 	taken   bool         // the ID may still be needed by the original, so the service gets another
-	unnamed replica.Volumes
+	unnamed map[replica.ID]replica.Volumes
 
 	ownHostname bool // the spec sets one
 }
@@ -97,20 +97,24 @@ func FindRestoration(tx store.ReadTx, spec *api.ServiceSpec) (Restoration, error
 		return Restoration{}, nil
 	}
 	// A backup of all volumes also has those that a replica has left behind. Each task renews the marks on its own.
-	latest := offers[len(offers)-1]
-	r := Restoration{service: spec.Annotations.Name, from: latest.Mark, unnamed: replica.Volumes{}}
+	latest := offers[len(offers)-1].Mark
+	latest.Replica = latest.Replica.First()
+	r := Restoration{service: spec.Annotations.Name, from: latest, unnamed: map[replica.ID]replica.Volumes{}}
 	if c := spec.Task.GetContainer(); c != nil {
 		r.ownHostname = c.Hostname != ""
 	}
 	for _, o := range offers {
-		if o.Replica != latest.Replica || o.Target == "" {
+		if o.Replica.First() != latest.Replica || o.Target == "" {
 			continue
 		}
 		if o.hasNamesake { // tasks find a volume by its name, and the other one may be the original
 			return Restoration{}, fault.Conflict("several nodes have a volume %s, which is the unnamed one at %s: "+
 				"remove the imported one with `satl volume rm --node NODE`, and import it under another name", o.volume, o.Target)
 		}
-		r.unnamed[o.Target] = o.volume
+		if r.unnamed[o.Replica] == nil {
+			r.unnamed[o.Replica] = replica.Volumes{}
+		}
+		r.unnamed[o.Replica][o.Target] = o.volume
 	}
 	r.taken = HasReplica(tx, latest.Replica)
 	if latest.Stack != composeTask(spec).Stack { // a rollback or a restore can bring the original back
@@ -206,7 +210,7 @@ func stackExists(tx store.ReadTx, stack string) bool {
 	return false
 }
 
-// Apply gives the spec its ID, and that replica its unnamed volumes. The same transaction must create the service.
+// Apply gives the spec its ID, and its replicas their unnamed volumes. The same transaction must create the service.
 func (r Restoration) Apply(tx store.Tx, spec *api.ServiceSpec) error {
 	id := r.from.Replica
 	if id == "" || r.taken && len(r.unnamed) == 0 {
@@ -216,17 +220,19 @@ func (r Restoration) Apply(tx store.Tx, spec *api.ServiceSpec) error {
 		id = replica.NewID()
 	}
 	spec.Annotations.Labels = id.Put(spec.Annotations.Labels)
-	if len(r.unnamed) == 0 {
-		return nil
+	for former, volumes := range r.unnamed {
+		u, err := unnamedOf(tx, former.Under(id))
+		if err != nil {
+			return err
+		}
+		for _, target := range slices.Sorted(maps.Keys(volumes)) {
+			u = u.restored(volumes[target], target)
+		}
+		if err := records.Put(tx, unnamedKind, unnamedID(u.Replica), u); err != nil {
+			return err
+		}
 	}
-	u, err := unnamedOf(tx, id)
-	if err != nil {
-		return err
-	}
-	for _, target := range slices.Sorted(maps.Keys(r.unnamed)) {
-		u = u.restored(r.unnamed[target], target)
-	}
-	return records.Put(tx, unnamedKind, unnamedID(id), u)
+	return nil
 }
 
 // Notes tells the user what the service gets.
@@ -239,8 +245,10 @@ func (r Restoration) Notes() (notes []string) {
 	default:
 		notes = append(notes, fmt.Sprintf("service %s starts on restored data, and gets its hostname %s back", r.service, r.from.Replica))
 	}
-	for _, target := range slices.Sorted(maps.Keys(r.unnamed)) {
-		notes = append(notes, fmt.Sprintf("service %s gets the imported volume %s at %s", r.service, r.unnamed[target], target))
+	for _, id := range slices.Sorted(maps.Keys(r.unnamed)) {
+		for _, target := range slices.Sorted(maps.Keys(r.unnamed[id])) {
+			notes = append(notes, fmt.Sprintf("service %s gets the imported volume %s at %s", r.service, r.unnamed[id][target], target))
+		}
 	}
 	return notes
 }

@@ -4,6 +4,7 @@ package volumestate
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -146,9 +147,11 @@ func forgetUnnamed(tx store.Tx) error {
 	if err != nil || len(unused) == 0 {
 		return err
 	}
+	services := make(map[replica.ID]bool)
 	for s := range storepeek.EachService(tx) {
-		delete(unused, replica.In(s.Spec.Annotations.Labels))
+		services[replica.In(s.Spec.Annotations.Labels)] = true
 	}
+	maps.DeleteFunc(unused, func(id replica.ID, _ Unnamed) bool { return services[id.First()] })
 	state, err := Read(tx)
 	if err != nil {
 		return err

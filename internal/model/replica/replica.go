@@ -3,6 +3,7 @@
 // Package replica lets the replica of a Compose service outlast its tasks, as Docker's container outlasts its processes.
 //
 // `satl compose` gives the service an ID, and the orchestrator passes it to the tasks of one slot. The ID is their host name.
+// The further replicas have that ID with their slot's number, which is their host name only if they have unnamed volumes.
 // A node marks the unnamed volumes of such a task with a Claim. The leader chooses among the claims, and tells the tasks
 // which Volumes to mount. A task starts only after that. A migration claims a volume only if it has changed it.
 //
@@ -19,6 +20,7 @@ import (
 	"encoding/json"
 	"maps"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -34,12 +36,13 @@ const (
 	LabelPristine = Label + ".pristine"
 )
 
-// ID identifies a replica. It has the form of a container's short ID, and is "" for tasks that have nothing in common.
+// ID identifies a replica, and is "" for tasks that have nothing in common. That of a service and its first replica has the
+// form of a container's short ID. Release 0.7.0 ignores those of further replicas, such as c47a09e1b2d3-2.
 type ID string
 
 const idLength = 12
 
-var idPattern = regexp.MustCompile(`^[0-9a-f]{12}$`)
+var idPattern = regexp.MustCompile(`^[0-9a-f]{12}(-[1-9][0-9]{0,18})?$`)
 
 // NewID returns a random ID.
 func NewID() ID {
@@ -59,6 +62,21 @@ func idFrom(raw []byte) ID {
 	raw[0] |= 0xc0 // resolvers take a name of digits for an address
 	return ID(hex.EncodeToString(raw))
 }
+
+// First returns the ID of the service and its first replica.
+func (id ID) First() ID { return id[:min(len(id), idLength)] }
+
+// IsFirst reports whether it is the ID of a first replica.
+func (id ID) IsFirst() bool { return len(id) == idLength }
+
+// IsFurther reports whether it is the ID of a further replica.
+func (id ID) IsFurther() bool { return len(id) > idLength }
+
+// Further returns the ID of the service's further replica in a slot.
+func (id ID) Further(slot uint64) ID { return id.First() + "-" + ID(strconv.FormatUint(slot, 10)) }
+
+// Under returns the ID of the same replica in a service with another ID.
+func (id ID) Under(service ID) ID { return service + id[len(id.First()):] }
 
 // OfContainer returns the ID with which a container keeps its default host name.
 func OfContainer(containerID string) ID { return parse(containerID[:min(len(containerID), idLength)]) }
@@ -112,6 +130,9 @@ func ClaimIn(labels map[string]string) Claim {
 
 // Volumes has the names of a replica's unnamed volumes, by their targets.
 type Volumes map[string]string
+
+// HasVolumes reports whether the leader has given a task any.
+func HasVolumes(t *api.Task) bool { return t.Annotations.Labels[LabelVolumes] != "" }
 
 // VolumesOf returns those that the leader has given a task.
 func VolumesOf(t *api.Task) Volumes {

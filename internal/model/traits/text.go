@@ -104,7 +104,7 @@ func (d Description) dataText() string {
 	case d.Single:
 		return "it stays on the node with " + data.String()
 	case data.Kind == Unnamed:
-		return "one replica stays on the node with " + data.String()
+		return "each replica stays on the node with " + data.String()
 	case data.Sharing == Own:
 		return "each replica stays with its own " + data.String()
 	case data.Sharing == Shared:

@@ -21,7 +21,7 @@ import (
 type Description struct {
 	Data     []Data
 	Scratch  []string // the targets of unnamed volumes that no replica keeps
-	Keeps    bool     // its replica keeps these from the start of its next task on
+	Keeps    bool     // each replica keeps these from the start of its next task on
 	Holds    []Hold   // the reasons for Overlap
 	Overlap  Overlap
 	Order    Order
@@ -92,7 +92,7 @@ const (
 // Describe returns the description of a service. It is a pure function.
 func Describe(spec Spec, seen Seen) Description {
 	d := Description{Data: dataOf(spec, seen), Lifetime: lifetimeOf(spec, seen), Single: !spec.Several}
-	d.Scratch, d.Keeps = scratchOf(spec, seen), replica.In(spec.Labels) != ""
+	d.Scratch, d.Keeps = scratchOf(spec, seen), replica.In(spec.Labels) != "" && !spec.Global
 	hold := func(kind HoldKind, name string, overlap Overlap) {
 		d.Holds, d.Overlap = append(d.Holds, Hold{kind, name}), max(d.Overlap, overlap)
 	}

@@ -109,7 +109,7 @@ func replicaInUse(tasks []*api.Task) (id replica.ID) {
 		if replica.Of(t) == "" || !task.Served(t) {
 			continue
 		}
-		id = replica.Of(t)
+		id = replica.Of(t).First()
 		if !task.ToldToStop(t) && t.Status.State == api.TaskStateRunning {
 			break // it outlasts a successor that has started beside it
 		}

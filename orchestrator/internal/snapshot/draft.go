@@ -78,7 +78,7 @@ func (s *Snapshot) Again(old *Task, key Key) *Draft {
 	service.Spec.Task = *old.OwnSpec().Copy()
 	service.SpecVersion = old.Version().Copy()
 	t := s.taskOf(service, key)
-	identify(s, t, cmp.Or(replica.Of(old.Task), replica.In(old.ServiceAnnotations.Labels), replica.In(s.Service.Spec.Annotations.Labels)))
+	identify(s, t, cmp.Or(replica.Of(old.Task).First(), replica.In(old.ServiceAnnotations.Labels), replica.In(s.Service.Spec.Annotations.Labels)))
 	if old.Endpoint != nil {
 		t.Endpoint = old.Endpoint.Copy()
 	}
@@ -96,35 +96,6 @@ func (s *Snapshot) taskOf(service *api.Service, key Key) *Draft {
 	t.ServiceAnnotations.Labels = labels
 	t.State.Restart.Lasted = facts.TaskMayComplete(t.Task) && s.lasted()
 	return t
-}
-
-// identify gives a new task a replica's ID, which may be "", if its slot is the one to have it.
-func identify(s *Snapshot, t *Draft, id replica.ID) {
-	if id != "" && s.Service.Spec.GetReplicated() != nil && t.Slot != 0 && t.Slot == s.IdentifiedSlot() {
-		t.Annotations.Labels = id.Put(t.Annotations.Labels)
-	}
-}
-
-// IdentifiedSlot returns the number of the slot that has the replica's ID. If none has, it is the next to be filled, or else the first.
-func (s *Snapshot) IdentifiedSlot() uint64 {
-	var occupied []uint64
-	for _, sl := range s.Slots {
-		if !sl.Occupied() {
-			continue
-		}
-		if replica.Of(sl.Last().Task) != "" {
-			return sl.Number
-		}
-		occupied = append(occupied, sl.Number)
-	}
-	if len(occupied) > 0 && uint64(len(occupied)) >= s.Replicas {
-		return occupied[0]
-	}
-	next := uint64(1)
-	for slices.Contains(occupied, next) {
-		next++
-	}
-	return next
 }
 
 // Hold makes a new task wait for other services. Only the first tasks of a service do: while one runs, others start at once.

@@ -71,7 +71,7 @@ func mustStopFirst(t *Task) bool {
 	if s.Migration {
 		return true
 	}
-	if replica.Of(t.Task) == "" && s.Replicas != 1 {
+	if !replica.Of(t.Task).IsFirst() && !replica.HasVolumes(t.Task) && s.Replicas != 1 {
 		return false // nothing does, and large services are spared the work
 	}
 	overruled := s.Updates.StartFirst && swarmspec.Describe(s.Tx, &s.Service.Spec, t.Task).Order == traits.StopFirst

@@ -60,6 +60,8 @@ type Snapshot struct {
 	InWaves func() bool
 	// lasted reports whether a task of the service has run for longer than facts.BriefRun.
 	lasted func() bool
+	// firstReplica returns the number of the slot whose tasks have the service's own replica.ID.
+	firstReplica func() uint64
 	// lastArrival returns when the dependencies of the service were up, or will be at the latest.
 	lastArrival func() arrival
 }
@@ -88,7 +90,7 @@ func New(v view.View, now time.Time) *Snapshot {
 	}
 	s.Progress, s.Relied, s.Quorum = sync.OnceValue(s.findProgress), sync.OnceValues(s.findRelied), sync.OnceValue(s.findQuorum)
 	s.ProbeFit, s.lastArrival = sync.OnceValue(s.findProbeFit), sync.OnceValue(s.findLastArrival)
-	s.InWaves = sync.OnceValue(s.findInWaves)
+	s.InWaves, s.firstReplica = sync.OnceValue(s.findInWaves), sync.OnceValue(s.findFirstReplica)
 	s.lasted = sync.OnceValue(func() bool { return revision.Read(s.Tx, s.Service).Current().Lasted })
 
 	// Roles depend on the rollout, and the choice of surplus slots depends on roles.

@@ -27,13 +27,14 @@ type candidate struct {
 
 // worth is why a slot should stay, the weightiest reason first.
 type worth struct {
-	hasData  bool // no other slot has it, so nothing else counts
-	role     Role // the highest of its tasks; all below Silent count as one
-	reported Role // that of its best task
-	busy     bool // that is withdrawn, but gets traffic while no task is healthy
-	stays    bool // its node is not drained
-	hasID    bool // it has the replica's host name, and may write its data only when it stops
-	current  bool // it runs the service's spec
+	hasData  bool   // it is the first replica, and no other slot has its data, so nothing else counts
+	role     Role   // the highest of its tasks; all below Silent count as one
+	reported Role   // that of its best task
+	busy     bool   // that is withdrawn, but gets traffic while no task is healthy
+	stays    bool   // its node is not drained
+	hasID    bool   // it has the replica's host name, and may write its data only when it stops
+	number   uint64 // of a further replica with unnamed volumes: as in Docker Compose, the highest goes
+	current  bool   // it runs the service's spec
 }
 
 // compare puts the greater worth first.
@@ -45,6 +46,7 @@ func (a worth) compare(b worth) int {
 		trueFirst(a.busy, b.busy),
 		trueFirst(a.stays, b.stays),
 		trueFirst(a.hasID, b.hasID),
+		cmp.Compare(a.number, b.number),
 		trueFirst(a.current, b.current),
 	)
 }
@@ -77,10 +79,13 @@ func candidateOf(sl *Slot) *candidate {
 	id := replica.Of(best.Task)
 	// A successor gets the volumes only after its creation, so the tasks before it count too.
 	hasData := func(t *Task) bool { return replica.Of(t.Task) == id && traits.OfTask(t.Task).MustStopFirst() }
-	if id != "" && sl.Tasks.Any(hasData) {
+	if id.IsFirst() && sl.Tasks.Any(hasData) {
 		return &candidate{slot: sl, best: best, worth: worth{hasData: true}}
 	}
-	w := worth{role: Leaving, reported: reported, stays: !best.Has(cause.Drain), hasID: id != "", current: !best.Outdated}
+	w := worth{role: Leaving, reported: reported, stays: !best.Has(cause.Drain), hasID: id.IsFirst(), current: !best.Outdated}
+	if sl.Tasks.Any(hasFurtherData) {
+		w.number = sl.Number
+	}
 	for _, t := range slices.Concat(sl.Tasks, sl.StandIns) {
 		w.role = max(w.role, t.Role)
 	}
@@ -200,7 +205,7 @@ func mayStayInstead(c, better *candidate, first bool) bool {
 	if c.worth == better.worth {
 		return true
 	}
-	if replica.Of(better.best.Task) != "" || c.best.Has(cause.Drain) {
+	if replica.Of(better.best.Task).IsFirst() || c.best.Has(cause.Drain) {
 		return false
 	}
 	if first {

@@ -34,6 +34,7 @@ func TestReplicaKeepsItsData(t *testing.T) {
 	if found := home.Docker("inspect", "-f", "{{.Id}}", host); found != container {
 		t.Errorf("the host name leads to container %s, want %s", found, container)
 	}
+	volume := home.Docker("volume", "ls", "-q")
 	if harness.HasTunnels(t) {
 		s.exec("web", "timeout 60 sh -c 'until ping -c1 -W 1 "+host+"; do sleep 0.1; done'")
 	}
@@ -54,10 +55,10 @@ func TestReplicaKeepsItsData(t *testing.T) {
 	s.run("start", "")
 	s.expect("db", readRows, "rows")
 	s.run("stop db", "")
-	s.ExpectSatl(0, "", "volume move "+home.Docker("volume", "ls", "-q")+" "+harness.Node(t, s.other(home)))
+	s.ExpectSatl(0, "", "volume move "+volume+" "+harness.Node(t, s.other(home)))
 	s.run("start db", "")
 	s.expect("db", readRows, "rows")
-	s.ExpectSatl(0, "", "volume move "+s.other(home).Docker("volume", "ls", "-q")+" "+harness.Node(t, home))
+	s.ExpectSatl(0, "", "volume move "+volume+" "+harness.Node(t, home))
 	s.expect("db", readRows, "rows")
 
 	s.run("up --renew-anon-volumes", "")

@@ -55,8 +55,12 @@ func (s *shop) task(service string) (container string, node *harness.Daemon) {
 		tasks = s.Running(s.project + "_" + service)
 		return len(tasks) == 1
 	})
-	i := slices.IndexFunc(s.site.Nodes, func(d *harness.Daemon) bool { return harness.Node(s.T, d) == tasks[0].NodeID })
-	return tasks[0].Status.ContainerStatus.ContainerID, s.site.Nodes[i]
+	return tasks[0].Status.ContainerStatus.ContainerID, s.nodeOf(tasks[0])
+}
+
+func (s *shop) nodeOf(task harness.Task) *harness.Daemon {
+	i := slices.IndexFunc(s.site.Nodes, func(d *harness.Daemon) bool { return harness.Node(s.T, d) == task.NodeID })
+	return s.site.Nodes[i]
 }
 
 func (s *shop) exec(service, script string) string {

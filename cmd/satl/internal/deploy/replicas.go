@@ -37,14 +37,13 @@ func (p *Plan) identifyReplicas(ctx context.Context, renew func(service string) 
 	return nil
 }
 
-// identify gives a spec the ID of the deployed service, which may be nil. A service with one replica gets its first ID.
+// identify gives a spec the ID of the deployed service, which may be nil. A replicated service without one gets its first.
 func (d Daemon) identify(ctx context.Context, spec *swarm.ServiceSpec, deployed *swarm.Service) error {
 	var id replica.ID
 	if deployed != nil {
 		id = replica.In(deployed.Spec.Labels)
 	}
-	description := traits.OfRequest(spec)
-	needsID := description.KeepsReplica() && description.Single
+	needsID := traits.OfRequest(spec).KeepsReplica() && spec.Mode.Global == nil
 	if id == "" && needsID && deployed != nil {
 		tasks, err := d.liveTasks(ctx, deployed)
 		if err != nil {
@@ -63,13 +62,13 @@ func (d Daemon) identify(ctx context.Context, spec *swarm.ServiceSpec, deployed 
 	return nil
 }
 
-// liveTasks returns the tasks of a service that run or are about to, oldest first.
+// liveTasks returns the tasks of a service that run or are about to, by slot and then oldest first.
 func (d Daemon) liveTasks(ctx context.Context, s *swarm.Service) ([]swarm.Task, error) {
 	tasks, err := d.TaskList(ctx, swarm.TaskListOptions{Filters: filters.NewArgs(filters.Arg("service", s.ID))})
 	if err != nil {
 		return nil, fmt.Errorf("list the tasks of service %s: %w", s.Spec.Name, err)
 	}
-	slices.SortFunc(tasks, func(a, b swarm.Task) int { return a.CreatedAt.Compare(b.CreatedAt) })
+	slices.SortFunc(tasks, func(a, b swarm.Task) int { return cmp.Or(cmp.Compare(a.Slot, b.Slot), a.CreatedAt.Compare(b.CreatedAt)) })
 	return slices.DeleteFunc(tasks, func(t swarm.Task) bool {
 		return t.DesiredState != swarm.TaskStateRunning && t.DesiredState != swarm.TaskStateReady
 	}), nil

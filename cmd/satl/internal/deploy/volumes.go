@@ -53,7 +53,7 @@ func (r Removed) ownsUnnamed(v satl.Volume) bool {
 
 func isUnnamedOf(s swarm.Service, v satl.Volume) bool {
 	id := replica.ClaimIn(v.Labels).Replica
-	return id != "" && replica.In(s.Spec.Labels) == id
+	return id != "" && replica.In(s.Spec.Labels) == id.First()
 }
 
 // WarnOfLeftData names the unnamed volumes in which removed services have left data. Their next deploy gets new ones.

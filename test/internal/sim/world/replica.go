@@ -57,6 +57,22 @@ func (p *process) isReplica() bool {
 	return p.revision.Has(schedule.Unnamed) && (p.hostname == string(p.service.replica.id) || p.adopted)
 }
 
+func (p *process) isFurther() bool {
+	return p.hostname == string(p.service.replica.id.Further(uint64(p.slot))) //nolint:gosec // it is not negative
+}
+
+// checkFurther requires that a further replica has the volume of its own last process, and that of no other replica.
+func (p *process) checkFurther() {
+	for _, o := range p.service.processes {
+		if o == p || o.started.IsZero() || o.givenUp() || !o.revision.Has(schedule.Unnamed) {
+			continue
+		}
+		if sameReplica := o.hostname == p.hostname; sameReplica != p.sameData(o) {
+			p.service.w.broken(sim.KeepsData, "%v has the volume %s, and %v has had %s", p, p.data, o, o.data)
+		}
+	}
+}
+
 // lacksData reports whether a process of the replica has another volume than the one that counts, or an incomplete copy.
 func (p *process) lacksData() bool {
 	r := &p.service.replica
@@ -78,8 +94,11 @@ func (p *process) checkReplica() {
 	}
 	s, r := p.service, &p.service.replica
 	sole := s.replicas() == 1 && p.planned.After(r.soleSince)
-	if sole && p.hostname != string(r.id) {
+	if sole && r.binding() && !p.isReplica() || p.hostname != string(r.id) && !p.isFurther() {
 		s.w.broken(sim.KeepsName, "%v has the host name %q instead of %s", p, p.hostname, r.id)
+	}
+	if p.isFurther() {
+		p.checkFurther()
 	}
 	if p.lacksData() {
 		s.w.broken(sim.KeepsData, "%v starts without the data of %v", p, r.last)

@@ -193,7 +193,7 @@ func (s *service) readOrders(tx store.ReadTx) {
 
 func (p *process) read(tx store.ReadTx) {
 	if t := storepeek.Task(tx, p.taskID); t != nil {
-		p.planned, p.adopted = swarmspec.Time(t.Meta.CreatedAt), replica.Of(t) != "" && string(replica.Of(t)) != p.hostname
+		p.planned, p.adopted = swarmspec.Time(t.Meta.CreatedAt), replica.Of(t).IsFirst() && string(replica.Of(t)) != p.hostname
 		if p.demands == "" {
 			spec := orchestrator.SpecOf(t)
 			p.demands = spec.Resources.String() + spec.Placement.String()
