@@ -157,3 +157,22 @@ func TestStartFirstReturnsUnlessStopFirstWasChosen(t *testing.T) {
 		}
 	}
 }
+
+func TestExternalVolumeLastsAsLongAsItsMount(t *testing.T) {
+	const source = `{{printf "%s,%s" "a" "b"}}`
+	spec := presetSpec(t, "", "")
+	spec.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{
+		{Type: mount.TypeVolume, Source: source, Target: "/a"}, {Type: mount.TypeVolume, Source: "own", Target: "/b"},
+	}
+	facts.MarkExternal(spec, source)
+	service, shown := storeWithPreset(t, spec, nil, nil)
+	service, shown = storeWithPreset(t, shown, service, nil)
+	external := facts.ExternalMounts(&api.Task{Spec: service.Spec.Task, ServiceAnnotations: service.Spec.Annotations})
+	if len(external) != 1 || external[0].Source != source {
+		t.Errorf("after an update, the external mounts are %v", external)
+	}
+	shown.TaskTemplate.ContainerSpec.Mounts = nil
+	if _, shown = storeWithPreset(t, shown, service, nil); strings.Contains(shown.Labels[facts.Label], "external") {
+		t.Errorf("without the mount, the facts are %q", shown.Labels[facts.Label])
+	}
+}

@@ -48,6 +48,8 @@ type Record struct {
 	OneByOne bool
 	// HasClients means that its Compose file gives it the key expose, or a dependent service, which a deploy may write after it.
 	HasClients bool
+	// External has the volumes that its Compose or stack file declares as external. No task creates them.
+	External Sources
 	// Stopped means that it is scaled to 0, or that `satl compose stop` has stopped it in another way.
 	Stopped bool
 	// Kept is how many replicas it had before `satl compose stop`, which keeps their containers. A global service has 1.
@@ -70,6 +72,7 @@ func OfRequest(spec *swarm.ServiceSpec) Record {
 		DockerTimes: DockerTimes(spec.Labels),
 		OneByOne:    OneByOne(spec.Labels),
 		HasClients:  HasClients(spec.Labels),
+		External:    requestExternal(spec),
 		Stopped:     requestStopped(spec),
 		Kept:        requestKept(spec),
 		Filled:      Filled(spec.Labels),
@@ -164,6 +167,9 @@ func (r Record) putLabels(spec *swarm.ServiceSpec) {
 	}
 	if r.HasClients {
 		items = append(items, itemHasClients)
+	}
+	if r.External != "" {
+		items = append(items, string(r.External))
 	}
 	if r.Kept > 0 {
 		items = append(items, prefixKept+strconv.FormatUint(r.Kept, 10))
