@@ -153,6 +153,7 @@ func (c *controller) prepare(ctx context.Context) error {
 		return err
 	}
 	c.executor.specs.setHostname(&rec)
+	markExternal(&rec, c.task(), expanded)
 	inheritVolumes(&rec, replica.VolumesOf(c.task()))
 	ctr := newContainer(rec)
 	c.own(ctr)

@@ -47,6 +47,7 @@ func (e *taskExecutor) CreateOneOff(ctx context.Context, o oneoff.Order) (oneoff
 	if err := e.specs.resolveMounts(&rec, nil); err != nil {
 		return nil, err
 	}
+	markExternal(&rec, t, expanded)
 	if err := e.networkSetup.ensure(ctx, t.Networks); err != nil {
 		return nil, err
 	}

@@ -16,10 +16,13 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	dockerevents "github.com/docker/docker/api/types/events"
 	"github.com/docker/docker/api/types/mount"
+	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/sys/symlink"
 
 	"satld/internal/host/zfs"
 	"satld/internal/model/events"
+	"satld/internal/model/facts"
+	"satld/internal/model/volumeapi"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/volume"
@@ -65,6 +68,20 @@ func (v *containerVolumes) mountsOfAll() (mounts []MountPoint) {
 		mounts = append(mounts, m)
 	}
 	return mounts
+}
+
+// markExternal marks the mounts of a new container whose volumes its task must not create. expanded is the task's
+// container spec with its templates expanded.
+func markExternal(r *Record, t *api.Task, expanded *api.ContainerSpec) {
+	external := make(map[string]bool)
+	for i, m := range t.Spec.GetContainer().Mounts {
+		if facts.IsExternal(t, m) {
+			external[expanded.Mounts[i].Source] = true
+		}
+	}
+	for i, m := range r.Mounts {
+		r.Mounts[i].External = external[m.Name]
+	}
 }
 
 // provide creates the volumes that a new container needs, and fills empty ones from its image.
@@ -122,6 +139,9 @@ func (v *containerVolumes) createVolumes(ctx context.Context, rec Record, image 
 			continue
 		}
 		vol, isNew, err := v.store.Create(ctx, m.VolumeSpec(), rec.ID)
+		if m.External && cerrdefs.IsNotFound(err) {
+			return nil, created, fault.Conflict("external volume %s is not on this node: %s", m.Name, volumeapi.AdviceIfExternal)
+		}
 		if err != nil {
 			return nil, created, err
 		}

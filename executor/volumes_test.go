@@ -18,10 +18,13 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/executor/internal/record"
 	"satld/internal/model/events"
+	"satld/internal/model/facts"
+	"satld/internal/model/oneoff"
 	"satld/volume"
 )
 
@@ -232,6 +235,42 @@ func TestVolumesOfTask(t *testing.T) {
 		}
 		b.wantHeld("removed", "db-1:0")
 	})
+}
+
+func TestExternalVolumeIsNotCreated(t *testing.T) {
+	for name, create := range map[string]func(*testing.T, *bench, *api.Task) error{
+		"task": func(t *testing.T, b *bench, task *api.Task) error {
+			return controllerOf(t, b, task).Prepare(t.Context())
+		},
+		"one-off command": func(t *testing.T, b *bench, task *api.Task) error {
+			_, err := b.node.CreateOneOff(t.Context(), oneoff.Order{Task: oneoff.Task{Task: task}})
+			return err
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBench(t)
+			defer b.close()
+			var service swarm.ServiceSpec
+			facts.MarkExternal(&service, "db-{{.Task.Slot}}")
+			task := webTask(nil)
+			task.ServiceAnnotations.Labels = service.Labels
+			task.Spec.GetContainer().Mounts = []api.Mount{
+				{Type: api.MountTypeVolume, Source: "own", Target: "/own"},
+				{Type: api.MountTypeVolume, Source: "db-{{.Task.Slot}}", Target: "/db/{{.Task.Slot}}"},
+			}
+			if err := create(t, b, task); err == nil || !strings.Contains(err.Error(), "external volume db-1 is not on this node: create or import") {
+				t.Errorf("%s: %v", name, err)
+			}
+			b.wantHeld("refused "+name, "")
+			if _, _, err := b.volumes.Create(t.Context(), volume.Spec{Name: "db-1"}, ""); err != nil {
+				t.Fatal(err)
+			}
+			if err := create(t, b, task); err != nil {
+				t.Errorf("%s with the volume: %v", name, err)
+			}
+			b.wantHeld("created "+name, "db-1:1 own:1")
+		})
+	}
 }
 
 // The next task of a service sets the labels with a meaning for satld as its spec has them now. Other labels are

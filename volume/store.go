@@ -310,6 +310,9 @@ func (s *Store) Create(ctx context.Context, spec Spec, user string) (v Volume, c
 	}
 	defer unlock()
 	e := s.get(spec.Name)
+	if e == nil && spec.MustExist {
+		return Volume{}, false, s.noVolume(spec.Name)
+	}
 	if e == nil {
 		kind, p, err := s.plan(spec.Options)
 		if err == nil {

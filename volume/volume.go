@@ -23,6 +23,8 @@ type Spec struct {
 	Driver  string            // "" is Driver
 	Labels  map[string]string // may be nil
 	Options map[string]string // type, device and o, as for Docker's driver local; may be nil
+
+	MustExist bool // Create returns an errdefs.ErrNotFound instead of a new volume
 }
 
 // Volume is the state of a volume at one moment.

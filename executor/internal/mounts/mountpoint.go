@@ -30,6 +30,7 @@ type MountPoint struct {
 	// Unfilled means that the volume may not exist yet, or still has to be filled from the
 	// image. The container is not started before that is done.
 	Unfilled bool
+	External bool `json:",omitempty"` // the volume is never created; see facts.Record.External
 
 	// Claim is set instead of Anonymous on an unnamed volume with the data of a replica.
 	Claim    replica.Claim `json:",omitzero"`
@@ -90,7 +91,7 @@ func tmpfsOptions(t *mount.TmpfsOptions) (options []string) {
 
 // VolumeSpec describes the volume of a mount, which may not exist yet.
 func (m MountPoint) VolumeSpec() volume.Spec {
-	spec := volume.Spec{Name: m.Name, Labels: map[string]string{}}
+	spec := volume.Spec{Name: m.Name, Labels: map[string]string{}, MustExist: m.External}
 	if o := m.Spec.VolumeOptions; o != nil {
 		maps.Copy(spec.Labels, o.Labels)
 		if d := o.DriverConfig; d != nil {
