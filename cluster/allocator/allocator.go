@@ -13,6 +13,7 @@
 //     them with the directory, redirect them, and report which ones clients still use.
 //   - identity.go: the replicas that keep their addresses from task to task.
 //   - volumes.go: the node that has a task's volumes.
+//   - external.go: the nodes that have the volumes which a task must not create.
 //   - binds.go: the node that has the data of its bind mounts, which directories.go and firstuse.go find.
 //   - unnamed.go: the unnamed volumes that the replica of a Compose service keeps.
 //   - handover.go: the wait for another service that is giving the same data up.

@@ -30,8 +30,12 @@ type newData struct {
 	common  []string // those that can run all sharers
 }
 
-// placeTask is like place, but also chooses where new data goes.
+// placeTask is like place, but also chooses where new data goes, and avoids nodes that lack an external volume.
 func (p *volumePlacer) placeTask(t *api.Task) placement {
+	return p.placeByExternal(t, p.placeWithNewData(t))
+}
+
+func (p *volumePlacer) placeWithNewData(t *api.Task) placement {
 	at := p.place(t)
 	if at == (placement{}) {
 		at = p.followCreator(t)
@@ -117,7 +121,7 @@ func (p *volumePlacer) newDataOf(t *api.Task) (d newData, ok bool) {
 	if d.name == "" {
 		return d, false
 	}
-	d.usable = p.nodesFor(t, p.dirs.nodeIDs)
+	d.usable = p.withExternal(t, p.nodesFor(t, p.dirs.nodeIDs))
 	d.findSharers()
 	return d, len(d.usable) > 1
 }
@@ -173,7 +177,7 @@ func (d *newData) findSharers() {
 			if slices.Contains(d.sharers, o) || !d.share(d.sharers[i], o) {
 				continue
 			}
-			if nodes := d.nodesFor(o, d.common); len(nodes) > 0 {
+			if nodes := d.withExternal(o, d.nodesFor(o, d.common)); len(nodes) > 0 {
 				d.sharers, d.common = append(d.sharers, o), nodes
 			}
 		}

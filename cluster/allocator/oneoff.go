@@ -119,8 +119,11 @@ func placeOneOff(v allocView, s *api.Service, self string, req oneoff.Request) (
 	if only := cmp.Or(home, req.Node); only != "" {
 		candidates = []string{only}
 	}
+	first := candidates[0]
 	roomy := filter(candidates, func(id string) bool { return !hasFullDisk(p.nodes[id]) })
-	for _, id := range slices.Concat(roomy, candidates) {
+	candidates = slices.Concat(roomy, candidates)
+	// Other nodes stay candidates: one may have got an external volume since its report, and refuses the command otherwise.
+	for _, id := range slices.Concat(p.withExternal(t, candidates), candidates) {
 		if refusal(t, p.nodes[id]) != "" {
 			continue
 		}
@@ -130,7 +133,6 @@ func placeOneOff(v allocView, s *api.Service, self string, req oneoff.Request) (
 		}
 		return t, nil
 	}
-	first := candidates[0]
 	return nil, fault.Conflict("no node can run a command of service %s: node %s %s", name, p.host(first), refusal(t, p.nodes[first]))
 }
 

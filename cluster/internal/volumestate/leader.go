@@ -120,6 +120,11 @@ func (l *Leader) Receive(ctx context.Context, caller string, in Report) (Answer,
 			return Answer{}, err
 		}
 	}
+	for _, name := range in.Elsewhere {
+		if err := volume.CheckName(name); err != nil {
+			return Answer{}, err
+		}
+	}
 	if in.Survey != nil && !in.Survey.valid() {
 		return Answer{}, errdefs.ErrInvalidArgument.WithMessage("the report of bind mounts is too large")
 	}
@@ -181,7 +186,11 @@ func storeReport(tx store.Tx, nodeID string, in Report, arrived []StoredHold) er
 	if err != nil {
 		return err
 	}
-	if in.Run == old.Run && in.Number < old.Number || len(in.Volumes)+len(old.Volumes) == 0 { // a later report has arrived earlier
+	if in.Run == old.Run && in.Number < old.Number { // a later report has arrived earlier
+		return nil
+	}
+	unlisted := Unlisted{Elsewhere: in.Elsewhere, Unknown: !in.Complete}
+	if len(in.Volumes)+len(old.Volumes) == 0 && unlisted.equal(old.Unlisted) {
 		return nil
 	}
 	users := volumeUsers(tx, nodeID)
@@ -203,10 +212,10 @@ func storeReport(tx store.Tx, nodeID string, in Report, arrived []StoredHold) er
 		}
 		volumes = append(volumes, storedVolume{v.Name, v.Anywhere, movedFrom[v.Name], offers, users[v.Name]})
 	}
-	if slices.EqualFunc(volumes, old.Volumes, storedVolume.equal) {
+	if slices.EqualFunc(volumes, old.Volumes, storedVolume.equal) && unlisted.equal(old.Unlisted) {
 		return nil
 	}
-	return records.Put(tx, volumesKind, nodeID, nodeVolumes{in.Run, in.Number, volumes})
+	return records.Put(tx, volumesKind, nodeID, nodeVolumes{in.Run, in.Number, volumes, unlisted})
 }
 
 // volumeUsers returns who used the volumes of a node last, by volume.

@@ -52,6 +52,11 @@ type Report struct {
 	Moves    []string `json:",omitempty"` // moves that the node has not finished
 	Finished []string `json:",omitempty"` // moves that it has finished since the last report
 	Survey   *Survey  `json:",omitempty"`
+
+	// Elsewhere names the volumes on a file server or in memory. In Volumes, they would tie tasks to the node.
+	Elsewhere []string `json:",omitempty"`
+	// Complete means that the report has all named volumes. Those of earlier releases lack Elsewhere.
+	Complete bool `json:",omitempty"`
 }
 
 // Reported is a volume in a report.
@@ -172,6 +177,7 @@ func (r *Reporter) send(ctx context.Context, always bool) error {
 	finished := slices.Clone(r.finished)
 	r.mu.Unlock()
 	in := Report{Run: r.run, Number: r.number, Volumes: r.list(), Finished: finished, Survey: r.sources.survey(ctx)}
+	in.Elsewhere, in.Complete = r.listElsewhere(in.Volumes)
 	unchanged := slices.EqualFunc(in.Volumes, r.known, Reported.equal) && slices.EqualFunc(in.Survey.Sources, r.sources.known, Source.equal)
 	if !always && r.known != nil && unchanged {
 		return nil
@@ -225,6 +231,24 @@ func (r *Reporter) list() []Reported {
 		out = append(out, reported)
 	}
 	return out
+}
+
+// listElsewhere returns Report.Elsewhere and Report.Complete. The names get the room that the listed volumes leave.
+func (r *Reporter) listElsewhere(listed []Reported) (names []string, complete bool) {
+	size := 0
+	for _, v := range listed {
+		size += v.size()
+	}
+	for _, v := range r.volumes.List() {
+		if v.Anonymous() || !volume.Elsewhere(v.Options) {
+			continue
+		}
+		if size += len(v.Name) + volumeOverhead; size > maxVolumeReport {
+			return names, false
+		}
+		names = append(names, v.Name)
+	}
+	return names, !r.truncated
 }
 
 // takeDecided returns the decided moves that are not being finished yet.

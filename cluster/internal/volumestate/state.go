@@ -24,9 +24,10 @@ const (
 
 // nodeVolumes are the volumes of a node, as it has reported them.
 type nodeVolumes struct {
-	Run     string // of the node's daemon
-	Number  uint64 // of the report in that run
-	Volumes []storedVolume
+	Run      string // of the node's daemon
+	Number   uint64 // of the report in that run
+	Volumes  []storedVolume
+	Unlisted Unlisted `json:",omitzero"`
 }
 
 type storedVolume struct {
@@ -73,6 +74,7 @@ type State struct {
 	Locations map[string][]Location // by volume
 	Holds     []StoredHold          // oldest first
 
+	Unlisted    map[string]Unlisted    // by node ID
 	Directories map[string]Directories // by node ID
 	Unnamed     map[replica.ID]Unnamed
 }
@@ -96,7 +98,7 @@ func (s *State) Add(h StoredHold) {
 // Read reads the state from the store. If an entry cannot be read, it returns the others and
 // an error.
 func Read(tx store.ReadTx) (s State, err error) {
-	s.Locations = make(map[string][]Location)
+	s.Locations, s.Unlisted = make(map[string][]Location), make(map[string]Unlisted)
 	reports, err := store.FindResources(tx, store.ByKind(volumesKind))
 	for _, r := range reports {
 		if store.GetNode(tx, r.ID) == nil {
@@ -104,6 +106,7 @@ func Read(tx store.ReadTx) (s State, err error) {
 		}
 		var node nodeVolumes
 		err = errors.Join(err, records.Decode(r, &node))
+		s.Unlisted[r.ID] = node.Unlisted
 		for _, v := range node.Volumes {
 			s.Locations[v.Name] = append(s.Locations[v.Name], Location{Volume: v.Name, NodeID: r.ID, Anywhere: v.Anywhere, MovedFrom: v.MovedFrom, UsedBy: v.UsedBy, Slot: v.Slot})
 		}
@@ -174,6 +177,9 @@ func NamesOf(t *api.Task, n *api.Node) []string {
 
 // expand returns the name of a task's volume on a node.
 func expand(source string, t *api.Task, nodeID string, node *api.NodeDescription) (string, error) {
+	if !strings.Contains(source, "{{") {
+		return source, nil
+	}
 	on := *t
 	on.NodeID = nodeID
 	if node != nil && node.Platform == nil {
