@@ -150,6 +150,7 @@ func checkedPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 		if stack.Compose {
 			shareVolumes(&spec)
 		}
+		stack.markExternal(&spec)
 		stack.renameService(&spec, name)
 		checked.Services = append(checked.Services, spec)
 	}

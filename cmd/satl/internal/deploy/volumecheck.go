@@ -42,8 +42,17 @@ type volumeUse struct {
 	declared    composetypes.VolumeConfig
 	deployed    *mount.Mount // how the service mounts it so far, or nil
 	held        bool         // a deployed service that is not stopped mounts it, so it cannot have been removed
-	// spreading has the services that may mount it on further nodes.
-	spreading []swarm.ServiceSpec
+}
+
+// markExternal records which volumes of a service are external, so that the cluster lets no task create them.
+func (s Stack) markExternal(spec *swarm.ServiceSpec) {
+	for _, key := range slices.Sorted(maps.Keys(s.File.Volumes)) {
+		declared := s.File.Volumes[key]
+		m := mountOf(*spec, volumeName(s.Name, key, declared))
+		if declared.External.External && m != nil {
+			facts.MarkExternal(spec, m.Source)
+		}
+	}
 }
 
 // checkVolumes returns an error if a service would not get a volume as the file declares it.
@@ -52,14 +61,13 @@ func (p *Plan) checkVolumes(ctx context.Context, file *composetypes.Config) erro
 		if err := p.daemon.Call(ctx, http.MethodGet, "/volumes", nil, &volumes); err != nil {
 			return nil, fmt.Errorf("list volumes: %w", err)
 		}
-		return volumes, nil
+		// The list also has the missing volumes that tasks wait for.
+		return slices.DeleteFunc(volumes, func(v satl.Volume) bool { return v.NodeID == "" && len(v.Waiting) > 0 }), nil
 	})}
 	for _, use := range p.volumeUses(file) {
 		var err error
 		if use.declared.External.External {
-			if err = c.checkExternal(ctx, use); err == nil {
-				err = c.checkOnEachNode(ctx, use)
-			}
+			err = c.checkExternal(ctx, use)
 		} else {
 			err = c.checkOptions(use)
 		}
@@ -87,9 +95,6 @@ func (p *Plan) volumeUses(file *composetypes.Config) (uses []volumeUse) {
 				use.deployed = mountOf(s.Before.Spec, name)
 				use.held = use.held || !facts.OfRequest(&s.Before.Spec).Stopped
 			}
-			if s.spreadsVolume(name, source) {
-				use.spreading = append(use.spreading, s.declared)
-			}
 			bySource[source] = use
 		}
 		for _, source := range slices.Sorted(maps.Keys(bySource)) {
@@ -108,7 +113,7 @@ func mountOf(spec swarm.ServiceSpec, source string) *mount.Mount {
 	return nil
 }
 
-// checkExternal returns an error if no node has an external volume, because a task would create an empty one.
+// checkExternal returns an error if no node has an external volume, because its name is probably mistyped.
 // A volume on a node that is down counts if the managers know of it: the task then waits for that node.
 func (c volumeCheck) checkExternal(ctx context.Context, use volumeUse) error {
 	if use.held {

@@ -10,6 +10,8 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/internal/model/facts"
+	"satld/internal/model/volumeapi"
 )
 
 func withVolume(declaration string) string {
@@ -42,39 +44,26 @@ func TestExternalVolumes(t *testing.T) {
 	}
 }
 
-func TestExternalVolumeOnSeveralNodes(t *testing.T) {
-	node := func(name string, role swarm.NodeRole, availability swarm.NodeAvailability) swarm.Node {
-		return swarm.Node{
-			ID: name, Description: swarm.NodeDescription{Hostname: name}, Status: swarm.NodeStatus{State: swarm.NodeStateReady},
-			Spec: swarm.NodeSpec{Role: role, Availability: availability},
+func TestExternalVolumesAreRecorded(t *testing.T) {
+	const file = `services: {db: {image: app, volumes: ['own:/a', 'lent:/b', 'slot:/c']}, web: {image: app, volumes: ['own:/a']}}
+volumes: {own: {}, lent: {external: true}, slot: {external: true, name: 'pg-{{.Task.Slot}}'}}`
+	c := newCluster()
+	c.volumes = []satl.Volume{{Name: "lent"}, {Name: "pg-1"}}
+	if _, err := c.deploy(t, file, "", ResolveAlways); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]string{"shop_db": "external-lent,external-pg-%7B%7B.Task.Slot%7D%7D", "shop_web": ""} {
+		if got := c.service(name).Spec.Labels[facts.Label]; got != want {
+			t.Errorf("%s has the facts %q, want %q", name, got, want)
 		}
 	}
-	const global, onManagers = "mode: global", "placement: {constraints: [node.role==manager]}"
-	type step struct {
-		deploy  string
-		on      []string // the nodes with the volume
-		refused bool
-	}
-	first, both := []string{"n1"}, []string{"n1", "n2"}
-	for name, steps := range map[string][]step{
-		"global":     {{global, first, true}, {global, both, false}, {global, nil, false}}, // an unchanged file asks no node
-		"constraint": {{global + ", " + onManagers, first, false}, {global, first, true}},
-		"replicas":   {{"replicas: 1", first, false}, {"replicas: 2, placement: {max_replicas_per_node: 1}", first, true}},
-		"copies":     {{"replicas: 2, placement: {max_replicas_per_node: 1}", both, false}},
-		"shared":     {{"replicas: 3, labels: {satl.volume.shared: 'true'}", first, false}},
-	} {
-		c := newCluster()
-		c.nodes = []swarm.Node{node("n1", "manager", "active"), node("n2", "worker", "active"), node("n3", "worker", "drain")}
-		for i, step := range steps {
-			c.volumes, c.writes = nil, nil
-			for _, id := range step.on {
-				c.volumes = append(c.volumes, satl.Volume{Name: "data", NodeID: id})
-			}
-			_, err := c.deploy(t, strings.Replace(withVolume("external: true"), "image:", "deploy: {"+step.deploy+"}, image:", 1), "", ResolveAlways)
-			if (err != nil) != step.refused || step.refused && (!strings.Contains(err.Error(), "an empty volume on n2, because") || len(c.writes) > 0) {
-				t.Errorf("%s, step %d: %v, after the writes %q", name, i, err, c.writes)
-			}
-		}
+}
+
+func TestAwaitedVolumeDoesNotExist(t *testing.T) {
+	c := newCluster()
+	c.volumes = []satl.Volume{{Name: "data", Waiting: []volumeapi.VolumeWaiter{{Name: "blog_db.1"}}}}
+	if _, err := c.deploy(t, withVolume("external: true"), "", ResolveAlways); !strings.Contains(fmt.Sprint(err), "no node has") {
+		t.Errorf("got %v", err)
 	}
 }
 
