@@ -25,16 +25,15 @@ import (
 // The planners of this file change tasks in place, so that these need no restart.
 
 // planReplicaIDs gives their IDs to the tasks that are older than the service's, so that they keep their volumes,
-// and to a task that has become the first replica.
+// and to those that get another number after a scale-down.
 func planReplicaIDs(s *snapshot.Snapshot) (intents []intent.Intent) {
 	service := replica.In(s.Service.Spec.Annotations.Labels)
 	if service == "" || s.Global {
 		return nil
 	}
 	for _, t := range s.Live {
-		own, wanted := replica.Of(t.Task), s.ReplicaIn(t.Slot.Number, service)
-		due := own == "" && !t.Slot.Surplus || own.IsFurther() && wanted.IsFirst()
-		if !due || renewed(s, t, service) {
+		wanted := s.ReplicaIn(t.Slot.Number, service)
+		if wanted == "" || wanted.Number() == replica.Of(t.Task).Number() || renewed(s, t, service) {
 			continue
 		}
 		identified := t.Edit()

@@ -68,13 +68,14 @@ func TestReplicaOfEachSlot(t *testing.T) {
 		want     map[uint64]replica.ID
 	}{
 		"new service":     {2, nil, map[uint64]replica.ID{1: id, 2: id + "-2"}},
-		"older tasks":     {2, []*api.Task{inSlot(2, "", runs, false), inSlot(5, "", runs, false)}, map[uint64]replica.ID{2: id, 5: id + "-5"}},
-		"first elsewhere": {2, []*api.Task{inSlot(3, id, runs, true)}, map[uint64]replica.ID{1: id + "-1", 3: id}},
+		"older tasks":     {3, []*api.Task{inSlot(2, "", runs, false), inSlot(5, "", runs, false)}, map[uint64]replica.ID{2: id, 5: id + "-2", 1: id + "-3"}},
+		"stopped service": {0, []*api.Task{inSlot(2, "", runs, false), inSlot(5, "", runs, false)}, map[uint64]replica.ID{2: id, 5: id + "-2"}},
+		"a gap":           {3, []*api.Task{inSlot(1, id+"-3", runs, true), inSlot(3, id, runs, true)}, map[uint64]replica.ID{1: id + "-3", 2: id + "-2", 3: id}},
 
 		"a survivor without data becomes the first": {1, []*api.Task{inSlot(2, id+"-2", runs, false)}, map[uint64]replica.ID{2: id}},
-		"one with data does not":                    {1, []*api.Task{inSlot(2, id+"-2", runs, true)}, map[uint64]replica.ID{2: id + "-2"}},
-		"nor one that may be about to claim":        {1, []*api.Task{inSlot(2, id+"-2", starts, false)}, map[uint64]replica.ID{2: id + "-2"}},
-		"nor a surplus one":                         {1, []*api.Task{inSlot(1, "", starts, false), inSlot(2, "", runs, false)}, map[uint64]replica.ID{2: id}},
+		"one with data gives way to the first":      {1, []*api.Task{inSlot(2, id+"-2", runs, true)}, map[uint64]replica.ID{1: id, 2: id + "-2"}},
+		"one that may be about to claim waits":      {1, []*api.Task{inSlot(2, id+"-2", starts, false)}, map[uint64]replica.ID{2: id + "-2"}},
+		"a surplus slot gets none":                  {1, []*api.Task{inSlot(1, "", starts, false), inSlot(2, "", runs, false)}, map[uint64]replica.ID{1: "", 2: id}},
 	} {
 		s := snapshot.New(View{Service: serviceOf(c.replicas), Nodes: upNodes("n1"), Tasks: c.tasks}, epoch)
 		for slot, want := range c.want {
@@ -85,14 +86,13 @@ func TestReplicaOfEachSlot(t *testing.T) {
 	}
 }
 
-func TestScaleDownOfReplicasWithData(t *testing.T) {
+// Otherwise a later stop and start would give the second replica the old data of another one.
+func TestScaleDownTakesTheLastReplicaWithData(t *testing.T) {
 	id := replica.NewID()
-	for secondState, want := range map[api.TaskState]uint64{api.TaskStateRunning: 3, api.TaskStatePending: 2} {
-		first, second, third := inSlot(1, id, api.TaskStateRunning, true), inSlot(2, id.Further(2), secondState, true), inSlot(3, id.Further(3), api.TaskStateRunning, true)
-		second.Meta.CreatedAt = timestamp(epoch)
-		v := View{Service: serviceOf(2), Nodes: upNodes("n1"), Tasks: []*api.Task{first, second, third}}
-		if surplus := surplusOf(v); !slices.Equal(surplus, []uint64{want}) {
-			t.Errorf("the second replica is %v: surplus slots %v, want %d", secondState, surplus, want)
-		}
+	tasks := []*api.Task{
+		inSlot(1, id.Numbered(3), api.TaskStateRunning, true), inSlot(2, id.Numbered(2), api.TaskStatePending, true), inSlot(3, id, api.TaskStateRunning, true),
+	}
+	if surplus := surplusOf(View{Service: serviceOf(2), Nodes: upNodes("n1"), Tasks: tasks}); !slices.Equal(surplus, []uint64{1}) {
+		t.Errorf("surplus slots: %v, want that of the third replica", surplus)
 	}
 }

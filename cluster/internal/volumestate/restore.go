@@ -62,7 +62,7 @@ func runsWithout(tx store.ReadTx, o Offer, name string) (bool, error) {
 	}
 	for s := range storepeek.EachService(tx) {
 		if task := composeTask(&s.Spec); task.Stack == o.Project && task.Is(o.Key) {
-			u, err := unnamedOf(tx, o.Replica.Under(replica.In(s.Spec.Annotations.Labels)))
+			u, err := unnamedOf(tx, replica.In(s.Spec.Annotations.Labels).Numbered(o.Replica.Number()))
 			return u.Volumes()[o.Target] != name, err
 		}
 	}
@@ -221,7 +221,7 @@ func (r Restoration) Apply(tx store.Tx, spec *api.ServiceSpec) error {
 	}
 	spec.Annotations.Labels = id.Put(spec.Annotations.Labels)
 	for former, volumes := range r.unnamed {
-		u, err := unnamedOf(tx, former.Under(id))
+		u, err := unnamedOf(tx, id.Numbered(former.Number()))
 		if err != nil {
 			return err
 		}

@@ -3,7 +3,7 @@
 // Package replica lets the replica of a Compose service outlast its tasks, as Docker's container outlasts its processes.
 //
 // `satl compose` gives the service an ID, and the orchestrator passes it to the tasks of one slot. The ID is their host name.
-// The further replicas have that ID with their slot's number, which is their host name only if they have unnamed volumes.
+// The further replicas have that ID with their number, which is their host name only if they have unnamed volumes.
 // A node marks the unnamed volumes of such a task with a Claim. The leader chooses among the claims, and tells the tasks
 // which Volumes to mount. A task starts only after that. A migration claims a volume only if it has changed it.
 //
@@ -42,7 +42,7 @@ type ID string
 
 const idLength = 12
 
-var idPattern = regexp.MustCompile(`^[0-9a-f]{12}(-[1-9][0-9]{0,18})?$`)
+var idPattern = regexp.MustCompile(`^[0-9a-f]{12}(-[1-9][0-9]{0,8})?$`)
 
 // NewID returns a random ID.
 func NewID() ID {
@@ -72,11 +72,26 @@ func (id ID) IsFirst() bool { return len(id) == idLength }
 // IsFurther reports whether it is the ID of a further replica.
 func (id ID) IsFurther() bool { return len(id) > idLength }
 
-// Further returns the ID of the service's further replica in a slot.
-func (id ID) Further(slot uint64) ID { return id.First() + "-" + ID(strconv.FormatUint(slot, 10)) }
+// Number returns which replica of its service it names, counted from 1, or 0 for none.
+func (id ID) Number() uint64 {
+	if id.IsFirst() {
+		return 1
+	}
+	_, text, _ := strings.Cut(string(id), "-")
+	number, _ := strconv.ParseUint(text, 10, 64) // idPattern allows no other text
+	return number
+}
 
-// Under returns the ID of the same replica in a service with another ID.
-func (id ID) Under(service ID) ID { return service + id[len(id.First()):] }
+// Numbered returns the ID of the service's replica with a Number.
+func (id ID) Numbered(number uint64) ID {
+	switch number {
+	case 0:
+		return ""
+	case 1:
+		return id.First()
+	}
+	return id.First() + "-" + ID(strconv.FormatUint(number, 10))
+}
 
 // OfContainer returns the ID with which a container keeps its default host name.
 func OfContainer(containerID string) ID { return parse(containerID[:min(len(containerID), idLength)]) }

@@ -3,66 +3,86 @@
 package snapshot
 
 import (
-	"slices"
-
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/replica"
+	"satld/internal/model/traits"
 )
 
-// This file decides which replica.ID the tasks of a slot have.
+// This file decides which replica.ID the tasks of a slot have. The replicas of a service have the numbers from 1 to
+// their count. Those of slots can have gaps, and change when a stopped service is started, so data cannot depend on them.
 
 // identify gives a new task the ID of its slot's replica. service is the ID of its service, which may be "".
 func identify(s *Snapshot, t *Draft, service replica.ID) {
-	if service != "" && s.Service.Spec.GetReplicated() != nil && t.Slot != 0 {
+	if service != "" && s.Service.Spec.GetReplicated() != nil {
 		t.Annotations.Labels = s.ReplicaIn(t.Slot, service).Put(t.Annotations.Labels)
 	}
 }
 
-// ReplicaIn returns the ID of the replica in a slot, if the service has the given one.
+// ReplicaIn returns the ID of the replica in a slot, if the service has the given one. A surplus slot may have none.
 func (s *Snapshot) ReplicaIn(slot uint64, service replica.ID) replica.ID {
-	if slot == s.firstReplica() {
-		return service
-	}
-	return service.Further(slot)
+	return service.Numbered(s.replicaNumbers()[slot])
 }
 
-// findFirstReplica returns the number of the slot that has the first replica. If none has, it is the next to be filled,
-// or else the first that may become it, or 0.
-func (s *Snapshot) findFirstReplica() uint64 {
-	var taken []uint64
-	var occupied []*Slot
+// findReplicaNumbers returns the numbers of the replicas by their slots, also for the slots that are about to be filled.
+func (s *Snapshot) findReplicaNumbers() map[uint64]uint64 {
+	numbers, taken := map[uint64]uint64{}, map[uint64]bool{}
+	slots := s.slotsOfReplicas()
 	for _, sl := range s.Slots {
-		if sl.Occupied() {
-			if replica.Of(sl.Last().Task).IsFirst() {
-				return sl.Number
-			}
-			occupied = append(occupied, sl)
-		}
-		if sl.Occupied() || sl.Tasks.Any(hasFurtherData) {
-			taken = append(taken, sl.Number)
+		number := sl.replicaNumber()
+		fits := number <= uint64(len(slots)) && (!sl.Surplus || s.ScaledToZero())
+		if number != 0 && !taken[number] && sl.Occupied() && (fits || sl.mayNeedItsNumber()) {
+			numbers[sl.Number], taken[number] = number, true
 		}
 	}
-	if len(occupied) > 0 && uint64(len(occupied)) >= s.Replicas {
-		if i := slices.IndexFunc(occupied, (*Slot).mayBecomeFirst); i >= 0 {
-			return occupied[i].Number
+	free := uint64(1)
+	for _, slot := range slots {
+		if numbers[slot] != 0 {
+			continue
 		}
-		return 0
+		for taken[free] {
+			free++
+		}
+		numbers[slot], taken[free] = free, true
 	}
-	next := uint64(1)
-	for slices.Contains(taken, next) {
-		next++
-	}
-	return next
+	return numbers
 }
 
-// mayBecomeFirst reports whether a slot stays, and no data depends on its present ID. A task claims its unnamed
+// slotsOfReplicas returns the numbers of the slots that stay, and then of those to fill. A stopped service keeps all.
+func (s *Snapshot) slotsOfReplicas() (slots []uint64) {
+	occupied := map[uint64]bool{}
+	for _, sl := range s.Slots {
+		if occupied[sl.Number] = sl.Occupied(); occupied[sl.Number] && (!sl.Surplus || s.ScaledToZero()) {
+			slots = append(slots, sl.Number)
+		}
+	}
+	for next := uint64(1); uint64(len(slots)) < s.Replicas; next++ {
+		if !occupied[next] {
+			slots = append(slots, next)
+		}
+	}
+	return slots
+}
+
+// replicaNumber returns the number of the replica that the slot's last task belongs to, or 0.
+func (sl *Slot) replicaNumber() uint64 {
+	if last := sl.Last(); last != nil {
+		return replica.Of(last.Task).Number()
+	}
+	return 0
+}
+
+// mayNeedItsNumber reports whether data may depend on the number of a slot's replica. A task claims its unnamed
 // volumes before it starts, so only a start shows that it has none.
-func (sl *Slot) mayBecomeFirst() bool {
-	claimsNothing := func(t *Task) bool { return replica.Of(t.Task) == "" || t.Status.State >= api.TaskStateRunning }
-	return !sl.Surplus && sl.Tasks.Any(claimsNothing) && !sl.Tasks.Any(hasFurtherData)
+func (sl *Slot) mayNeedItsNumber() bool {
+	return sl.keepsUnnamed() || !sl.Tasks.Any(func(t *Task) bool { return t.Status.State >= api.TaskStateRunning })
 }
 
-func hasFurtherData(t *Task) bool {
-	return replica.Of(t.Task).IsFurther() && replica.HasVolumes(t.Task)
+// keepsUnnamed reports whether the slot's replica has unnamed volumes. A successor gets them only after its creation, so
+// the tasks before it count too.
+func (sl *Slot) keepsUnnamed() bool {
+	return sl.Tasks.Any(func(t *Task) bool {
+		sameReplica := replica.HasVolumes(t.Task) && replica.Of(t.Task) == replica.Of(sl.Last().Task)
+		return sameReplica && traits.OfTask(t.Task).Has(traits.WritesUnnamed)
+	})
 }

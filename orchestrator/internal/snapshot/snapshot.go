@@ -60,8 +60,8 @@ type Snapshot struct {
 	InWaves func() bool
 	// lasted reports whether a task of the service has run for longer than facts.BriefRun.
 	lasted func() bool
-	// firstReplica returns the number of the slot whose tasks have the service's own replica.ID.
-	firstReplica func() uint64
+	// replicaNumbers returns the numbers of the replica.IDs, by slot.
+	replicaNumbers func() map[uint64]uint64
 	// lastArrival returns when the dependencies of the service were up, or will be at the latest.
 	lastArrival func() arrival
 }
@@ -90,7 +90,7 @@ func New(v view.View, now time.Time) *Snapshot {
 	}
 	s.Progress, s.Relied, s.Quorum = sync.OnceValue(s.findProgress), sync.OnceValues(s.findRelied), sync.OnceValue(s.findQuorum)
 	s.ProbeFit, s.lastArrival = sync.OnceValue(s.findProbeFit), sync.OnceValue(s.findLastArrival)
-	s.InWaves, s.firstReplica = sync.OnceValue(s.findInWaves), sync.OnceValue(s.findFirstReplica)
+	s.InWaves, s.replicaNumbers = sync.OnceValue(s.findInWaves), sync.OnceValue(s.findReplicaNumbers)
 	s.lasted = sync.OnceValue(func() bool { return revision.Read(s.Tx, s.Service).Current().Lasted })
 
 	// Roles depend on the rollout, and the choice of surplus slots depends on roles.

@@ -27,14 +27,13 @@ type candidate struct {
 
 // worth is why a slot should stay, the weightiest reason first.
 type worth struct {
-	hasData  bool   // it is the first replica, and no other slot has its data, so nothing else counts
-	role     Role   // the highest of its tasks; all below Silent count as one
-	reported Role   // that of its best task
-	busy     bool   // that is withdrawn, but gets traffic while no task is healthy
-	stays    bool   // its node is not drained
-	hasID    bool   // it has the replica's host name, and may write its data only when it stops
-	number   uint64 // of a further replica with unnamed volumes: as in Docker Compose, the highest goes
-	current  bool   // it runs the service's spec
+	hasData  bool // no other slot has it, so nothing else counts
+	role     Role // the highest of its tasks; all below Silent count as one
+	reported Role // that of its best task
+	busy     bool // that is withdrawn, but gets traffic while no task is healthy
+	stays    bool // its node is not drained
+	hasID    bool // it has the replica's host name, and may write its data only when it stops
+	current  bool // it runs the service's spec
 }
 
 // compare puts the greater worth first.
@@ -46,7 +45,6 @@ func (a worth) compare(b worth) int {
 		trueFirst(a.busy, b.busy),
 		trueFirst(a.stays, b.stays),
 		trueFirst(a.hasID, b.hasID),
-		cmp.Compare(a.number, b.number),
 		trueFirst(a.current, b.current),
 	)
 }
@@ -77,15 +75,10 @@ func candidateOf(sl *Slot) *candidate {
 		}
 	}
 	id := replica.Of(best.Task)
-	// A successor gets the volumes only after its creation, so the tasks before it count too.
-	hasData := func(t *Task) bool { return replica.Of(t.Task) == id && traits.OfTask(t.Task).MustStopFirst() }
-	if id.IsFirst() && sl.Tasks.Any(hasData) {
+	if sl.keepsUnnamed() || id.IsFirst() && traits.OfTask(best.Task).MustStopFirst() {
 		return &candidate{slot: sl, best: best, worth: worth{hasData: true}}
 	}
 	w := worth{role: Leaving, reported: reported, stays: !best.Has(cause.Drain), hasID: id.IsFirst(), current: !best.Outdated}
-	if sl.Tasks.Any(hasFurtherData) {
-		w.number = sl.Number
-	}
 	for _, t := range slices.Concat(sl.Tasks, sl.StandIns) {
 		w.role = max(w.role, t.Role)
 	}
@@ -97,14 +90,23 @@ func candidateOf(sl *Slot) *candidate {
 }
 
 // markSurplus marks the slots to remove from a replicated service that has more than it should. Of members, these are
-// the highest, because the others know them by their numbers.
+// the highest, because the others know them by their numbers. So are those of replicas with unnamed volumes, which find
+// their data by their numbers.
 func markSurplus(s *Snapshot) {
-	if s.Global || uint64(len(s.Slots)) <= s.Replicas {
+	if s.Global {
+		return
+	}
+	for _, sl := range s.Slots {
+		if sl.replicaNumber() > s.Replicas && sl.Occupied() && sl.keepsUnnamed() {
+			sl.Surplus, s.ScalesDown = true, true
+		}
+	}
+	if uint64(len(s.Slots)) <= s.Replicas {
 		return
 	}
 	var all []*candidate
 	for _, sl := range s.Slots {
-		if sl.Occupied() {
+		if sl.Occupied() && !sl.Surplus {
 			all = append(all, candidateOf(sl))
 		}
 	}
@@ -205,7 +207,7 @@ func mayStayInstead(c, better *candidate, first bool) bool {
 	if c.worth == better.worth {
 		return true
 	}
-	if replica.Of(better.best.Task).IsFirst() || c.best.Has(cause.Drain) {
+	if better.hasData || better.hasID || c.best.Has(cause.Drain) {
 		return false
 	}
 	if first {

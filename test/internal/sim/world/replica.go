@@ -58,7 +58,8 @@ func (p *process) isReplica() bool {
 }
 
 func (p *process) isFurther() bool {
-	return p.hostname == string(p.service.replica.id.Further(uint64(p.slot))) //nolint:gosec // it is not negative
+	id := replica.ID(p.hostname)
+	return id.IsFurther() && id.First() == p.service.replica.id
 }
 
 // checkFurther requires that a further replica has the volume of its own last process, and that of no other replica.
@@ -94,7 +95,7 @@ func (p *process) checkReplica() {
 	}
 	s, r := p.service, &p.service.replica
 	sole := s.replicas() == 1 && p.planned.After(r.soleSince)
-	if sole && r.binding() && !p.isReplica() || p.hostname != string(r.id) && !p.isFurther() {
+	if (sole || !p.isFurther()) && p.hostname != string(r.id) {
 		s.w.broken(sim.KeepsName, "%v has the host name %q instead of %s", p, p.hostname, r.id)
 	}
 	if p.isFurther() {
