@@ -68,7 +68,9 @@ func (d Daemon) liveTasks(ctx context.Context, s *swarm.Service) ([]swarm.Task, 
 	if err != nil {
 		return nil, fmt.Errorf("list the tasks of service %s: %w", s.Spec.Name, err)
 	}
-	slices.SortFunc(tasks, func(a, b swarm.Task) int { return cmp.Or(cmp.Compare(a.Slot, b.Slot), a.CreatedAt.Compare(b.CreatedAt)) })
+	slices.SortFunc(tasks, func(a, b swarm.Task) int {
+		return cmp.Or(cmp.Compare(a.Slot, b.Slot), a.CreatedAt.Compare(b.CreatedAt))
+	})
 	return slices.DeleteFunc(tasks, func(t swarm.Task) bool {
 		return t.DesiredState != swarm.TaskStateRunning && t.DesiredState != swarm.TaskStateReady
 	}), nil
