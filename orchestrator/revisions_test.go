@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/facts"
 	"satld/internal/model/revision"
 	"satld/swarmspec"
 )
@@ -150,6 +151,26 @@ func TestRollbackUndoesScaling(t *testing.T) {
 		s.awaitServing("v1", 2)
 		s.expectRevisions("v1 completed", "v1")
 	})
+}
+
+func TestRollbackSkipsAStop(t *testing.T) {
+	stop := func(spec *api.ServiceSpec) {
+		spec.GetReplicated().Replicas, spec.Annotations.Labels[facts.Label] = 0, "kept-2"
+	}
+	for started, want := range map[string]string{"v2": "v1", "v3": "v2"} {
+		withRevisions(t, api.UpdateConfig_PAUSE, func(s *sim) {
+			s.image("v2")
+			s.awaitStatus(api.UpdateStatus_COMPLETED)
+			s.change(stop)
+			s.change(func(spec *api.ServiceSpec) {
+				spec.GetReplicated().Replicas, spec.Task.GetContainer().Image = 2, started
+				delete(spec.Annotations.Labels, facts.Label)
+			})
+			s.awaitServing(started, 2)
+			s.rollback()
+			s.awaitServing(want, 2)
+		})
+	}
 }
 
 func TestFailedRevisionIsNoTarget(t *testing.T) {

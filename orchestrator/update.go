@@ -12,6 +12,7 @@ import (
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/facts"
 	"satld/internal/model/revision"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
@@ -51,6 +52,9 @@ func StoreUpdate(tx store.Tx, updated *api.Service, kind api.UpdateServiceReques
 		u.carryStatus()
 		u.carryPrevious(kind)
 		u.carryReplicas()
+		if !facts.Stopped(&updated.Spec) { // or else a rollback would stop the service again
+			updated.PreviousSpec = facts.BeforeStop(updated.PreviousSpec)
+		}
 		u.beginAtOnce()
 	}
 	if err := u.record().Save(tx, updated.ID); err != nil {
@@ -194,7 +198,8 @@ func (u update) carryPrevious(kind api.UpdateServiceRequest_Rollback) {
 	if toPrevious {
 		return // SwarmKit's result is right
 	}
-	repeated := revision.Same(&old.Spec, &u.next.Spec) && reflect.DeepEqual(old.Spec.Mode, u.next.Spec.Mode)
+	ran, runs := facts.BeforeStop(&old.Spec), facts.BeforeStop(&u.next.Spec) // a stop or a start is no change to undo
+	repeated := revision.Same(ran, runs) && reflect.DeepEqual(ran.Mode, runs.Mode)
 	continuesUpdate := u.continues() && !u.Rollout.IsRollback()
 	if repeated || continuesUpdate {
 		u.next.PreviousSpec, u.next.PreviousSpecVersion = old.PreviousSpec, old.PreviousSpecVersion

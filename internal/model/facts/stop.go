@@ -75,14 +75,18 @@ func keptIn(labels map[string]string) uint64 {
 
 // putKept changes Record.Kept, and leaves the other items of Label alone.
 func putKept(spec *swarm.ServiceSpec, n uint64) {
-	items := slices.DeleteFunc(strings.Split(spec.Labels[Label], ","), func(item string) bool {
+	spec.Labels = maps.Clone(spec.Labels)
+	putLabel(spec, Label, withKept(spec.Labels[Label], n))
+}
+
+func withKept(label string, n uint64) string {
+	items := slices.DeleteFunc(strings.Split(label, ","), func(item string) bool {
 		return item == "" || strings.HasPrefix(item, prefixKept)
 	})
 	if n > 0 {
 		items = append(items, prefixKept+strconv.FormatUint(n, 10))
 	}
-	spec.Labels = maps.Clone(spec.Labels)
-	putLabel(spec, Label, strings.Join(items, ","))
+	return strings.Join(items, ",")
 }
 
 // Stop stops a replicated or global service and keeps its containers, or suspends the schedule of a cron job.
@@ -125,6 +129,22 @@ func Start(spec *swarm.ServiceSpec, replicas uint64) {
 	default:
 		spec.Labels = withSchedule(spec.Labels)
 	}
+}
+
+// BeforeStop returns a stored spec, which may be nil, as it was before Stop. It does not change its argument.
+func BeforeStop(spec *api.ServiceSpec) *api.ServiceSpec {
+	if spec == nil || !KeepsContainers(spec) {
+		return spec
+	}
+	before := Started(spec).Copy()
+	labels := before.Annotations.Labels
+	if r := before.GetReplicated(); r != nil {
+		r.Replicas = keptIn(labels)
+	}
+	if labels[Label] = withKept(labels[Label], 0); labels[Label] == "" {
+		delete(labels, Label)
+	}
+	return before
 }
 
 // Started returns a stored spec without the marks of Stop, and leaves its replicas alone. It does not change its argument.
