@@ -45,9 +45,7 @@ func (p *volumePlacer) placeByExternal(t *api.Task, at placement) placement {
 	}
 	id, others := p.leastUsed(t, holders)
 	if others > 0 && p.needsOwnCopy(t) {
-		at = p.awaitExternal(t, lacking)
-		at.wait += ". To let the replicas share one volume, give the service the label " + volumeapi.LabelShared + "=true"
-		return at
+		return p.awaitExternal(t, lacking)
 	}
 	return placement{volume: p.missingExternal(t, lacking[0]), nodeID: id}
 }
