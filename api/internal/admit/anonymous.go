@@ -47,6 +47,10 @@ func (k *Checker) UnnamedWarnings(next *api.ServiceSpec, current *api.Service) (
 	if next == nil {
 		return warnings
 	}
+	if len(ofReplicas) > 1 && len(warnings) > 0 {
+		warnings = append(warnings, fmt.Sprintf("WARNING: each replica of service %s has data of its own, but they would share a named volume: "+
+			"to keep them apart, put {{.Task.Slot}} into the volume's name", name))
+	}
 	warnings = append(warnings, renewalWarnings(&current.Spec, next, ofReplicas)...)
 	if traits.OfService(next).Order != traits.ChosenStartFirst {
 		return warnings
