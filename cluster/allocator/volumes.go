@@ -5,6 +5,7 @@ package allocator
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"satld/cluster/internal/volumestate"
 	"satld/internal/host/hostdir"
 	"satld/internal/model/liveness"
+	"satld/internal/model/replica"
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/internal/model/volumeapi"
@@ -254,6 +256,9 @@ func (p *volumePlacer) unusable(t *api.Task, name, nodeID string) string {
 	move := fmt.Sprintf(", or run `satl volume move %s NODE`", name)
 	restore := fmt.Sprintf("import a backup with `satl volume import --node NODE %s FILE`, "+
 		"then run `docker node rm --force %s`: the task begins with the backup, or else with an empty volume", name, host)
+	if slices.Contains(slices.Collect(maps.Values(replica.VolumesOf(t))), name) {
+		move += ". If the service needs no files there, mount a tmpfs at that path"
+	}
 	if path.IsAbs(name) {
 		move = ". " + orLeave
 		restore = fmt.Sprintf("restore it on another node, then run `docker node rm --force %s`. %s", host, orLeave)

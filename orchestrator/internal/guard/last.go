@@ -76,6 +76,9 @@ func inDrain(s *snapshot.Snapshot, t *snapshot.Task) ruling {
 	if s.Replicas == 1 && !t.Overlaps(cause.Drain) {
 		return goes // its stand-in can only start after it
 	}
+	if data, pinned := traits.OfTask(t.Task).Anchor(); pinned && data.Kind == traits.Unnamed && s.Replicas > 1 && !t.Has(cause.Shutdown) {
+		return stays // the user may not know that an image's VOLUME keeps all replicas from moving
+	}
 	mayRun := t.Lingers || t.MayHaveStarted() && !t.Reachable()
 	if mayRun && traits.OfTask(t.Task).AllowsStandIn() {
 		return stays // its stand-in starts first

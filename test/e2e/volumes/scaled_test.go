@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -42,7 +43,15 @@ func TestEachReplicaKeepsItsData(t *testing.T) {
 	s.run("up", "each replica stays on the node with the unnamed volume at /data")
 	s.inEach(3, "echo rows$1 >/data/$HOSTNAME")
 
+	s.write(strings.Replace(fmt.Sprintf(shards, 1), "[/data]", `["data:/data"]`, 1) + "\nvolumes: {data: {}}")
+	s.run("up --dry-run", "they would share a named volume")
+
 	s.write(fmt.Sprintf(shards, 2))
+	for _, command := range []string{"up", "stop", "start"} {
+		s.run(command, "")
+	}
+	s.ExpectSatl(0, "", "service rollback shop_db")
+	s.expectEach("echo $V", "1", "1", "1")
 	for _, command := range []string{"up", "rollback", "restart", "up --scale db=2"} {
 		s.run(command, "")
 	}
@@ -90,4 +99,22 @@ func TestReplicasWithoutVolumesStillOverlap(t *testing.T) {
 	if after := s.inEach(2, "hostname"); after[1] == before[1] {
 		t.Errorf("two tasks of the second replica have had the hostname %s at once", after[1])
 	}
+}
+
+func TestDrainKeepsTheLastReplicaUntilItsDeadline(t *testing.T) {
+	s := newShop(t)
+	const project = `services: {db: {<<: *app, %s: [/data], deploy: {<<: *quick, replicas: 3}}}`
+	home, other := harness.Node(t, s.Daemon), harness.Node(t, s.other(s.Daemon))
+	s.Docker("node", "update", "--availability", "pause", other)
+	s.write(fmt.Sprintf(project, "volumes"))
+	s.run("up", "")
+	s.Docker("node", "update", "--availability", "active", other)
+
+	s.Docker("node", "update", "--availability", "drain", home)
+	s.awaitStatus("db", "mount a tmpfs")
+	s.expectEach("echo serves", "serves")
+
+	s.write(fmt.Sprintf(project, "tmpfs"))
+	s.run("up", "")
+	s.expectEach("echo serves", "serves", "serves", "serves")
 }
