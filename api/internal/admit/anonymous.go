@@ -5,6 +5,7 @@ package admit
 import (
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -47,9 +48,9 @@ func (k *Checker) UnnamedWarnings(next *api.ServiceSpec, current *api.Service) (
 	if next == nil {
 		return warnings
 	}
-	if len(ofReplicas) > 1 && len(warnings) > 0 {
-		warnings = append(warnings, fmt.Sprintf("WARNING: each replica of service %s has data of its own, but they would share a named volume: "+
-			"to keep them apart, put {{.Task.Slot}} into the volume's name", name))
+	if len(ofReplicas) > 1 && sharesInstead(next, ofReplicas[0]) {
+		warnings = append(warnings, fmt.Sprintf("WARNING: each replica of service %s has data of its own, but they would share the new mount: "+
+			"to keep them apart, put {{.Task.Slot}} into the name of its source", name))
 	}
 	warnings = append(warnings, renewalWarnings(&current.Spec, next, ofReplicas)...)
 	if traits.OfService(next).Order != traits.ChosenStartFirst {
@@ -60,6 +61,14 @@ func (k *Checker) UnnamedWarnings(next *api.ServiceSpec, current *api.Service) (
 			name, data, giveUpUnnamed)))
 	}
 	return warnings
+}
+
+// sharesInstead reports whether the replicas of a spec share a mount in the place of an unnamed volume.
+func sharesInstead(spec *api.ServiceSpec, unnamed replica.Volumes) bool {
+	d := traits.OfService(spec)
+	return !d.Single && slices.ContainsFunc(d.Data, func(data traits.Data) bool {
+		return data.Sharing != traits.Own && unnamed[path.Clean(data.Mount.Target)] != ""
+	})
 }
 
 // leftBehindWarnings names the unnamed volumes of a replica that the next spec, which may be nil, does not mount.

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/moby/swarmkit/v2/api"
+
 	"satld/internal/model/replica"
 )
 
@@ -29,6 +31,26 @@ func TestRenewalNamesWhatItLeavesBehind(t *testing.T) {
 		got := strings.Join(renewalWarnings(&current.Spec, next, c.unnamed), "\n")
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: %q", name, got)
+		}
+	}
+}
+
+func TestMountThatReplicasWouldShare(t *testing.T) {
+	for name, c := range map[string]struct {
+		mount api.Mount
+		want  bool
+	}{
+		"named volume":    {api.Mount{Type: api.MountTypeVolume, Source: "data", Target: "/db/"}, true},
+		"one for each":    {api.Mount{Type: api.MountTypeVolume, Source: "data-{{.Task.Slot}}", Target: "/db"}, false},
+		"at another path": {api.Mount{Type: api.MountTypeVolume, Source: "data", Target: "/logs"}, false},
+		"tmpfs":           {api.Mount{Type: api.MountTypeTmpfs, Target: "/db"}, false},
+	} {
+		spec := &api.ServiceSpec{
+			Mode: &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: 2}},
+			Task: api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Mounts: []api.Mount{c.mount}}}},
+		}
+		if got := sharesInstead(spec, replica.Volumes{"/db": "0123"}); got != c.want {
+			t.Errorf("%s: got %t", name, got)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func TestEachReplicaKeepsItsData(t *testing.T) {
 	s.inEach(3, "echo rows$1 >/data/$HOSTNAME")
 
 	s.write(strings.Replace(fmt.Sprintf(shards, 1), "[/data]", `["data:/data"]`, 1) + "\nvolumes: {data: {}}")
-	s.run("up --dry-run", "they would share a named volume")
+	s.run("up --dry-run", "they would share the new mount")
 
 	s.write(fmt.Sprintf(shards, 2))
 	for _, command := range []string{"up", "stop", "start"} {
