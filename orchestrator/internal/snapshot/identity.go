@@ -30,7 +30,7 @@ func (s *Snapshot) findReplicaNumbers() map[uint64]uint64 {
 	slots := s.slotsOfReplicas()
 	for _, sl := range s.Slots {
 		number := sl.replicaNumber()
-		fits := number <= uint64(len(slots)) && (!sl.Surplus || s.ScaledToZero())
+		fits := number <= uint64(len(slots)) && sl.stays()
 		if number != 0 && !taken[number] && sl.Occupied() && (fits || sl.mayNeedItsNumber()) {
 			numbers[sl.Number], taken[number] = number, true
 		}
@@ -48,11 +48,12 @@ func (s *Snapshot) findReplicaNumbers() map[uint64]uint64 {
 	return numbers
 }
 
-// slotsOfReplicas returns the numbers of the slots that stay, and then of those to fill. A stopped service keeps all.
+// slotsOfReplicas returns the numbers of the slots that stay, and then of those to fill.
 func (s *Snapshot) slotsOfReplicas() (slots []uint64) {
 	occupied := map[uint64]bool{}
 	for _, sl := range s.Slots {
-		if occupied[sl.Number] = sl.Occupied(); occupied[sl.Number] && (!sl.Surplus || s.ScaledToZero()) {
+		occupied[sl.Number] = sl.Occupied()
+		if sl.stays() {
 			slots = append(slots, sl.Number)
 		}
 	}
@@ -63,6 +64,9 @@ func (s *Snapshot) slotsOfReplicas() (slots []uint64) {
 	}
 	return slots
 }
+
+// stays reports whether a slot has a replica that its service keeps. A stopped service keeps all.
+func (sl *Slot) stays() bool { return sl.Occupied() && (!sl.Surplus || sl.s.ScaledToZero()) }
 
 // replicaNumber returns the number of the replica that the slot's last task belongs to, or 0.
 func (sl *Slot) replicaNumber() uint64 {
