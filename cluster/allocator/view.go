@@ -192,11 +192,14 @@ func (v *allocView) readDataUsers(tx store.ReadTx, placements bool) {
 		}
 	}
 	binds := placements || slices.ContainsFunc(v.tasks, hasBinds) // any two services can share a directory
-	hasUnnamed := v.servicesWithUnnamed()
+	var hasUnnamed map[replica.ID]bool
+	if placements {
+		hasUnnamed = v.servicesWithUnnamed()
+	}
 	for _, s := range v.services {
 		labels := s.Spec.Annotations.Labels
 		mayShare := stacks[labels[swarmspec.LabelStack]] && mayBeTied(&api.Task{Spec: s.Spec.Task}) // see newData
-		if mayShare || binds && serviceHasBinds(s) || placements && hasUnnamed[replica.In(labels)] {
+		if mayShare || binds && serviceHasBinds(s) || hasUnnamed[replica.In(labels)] {
 			wanted[s.ID] = true
 		}
 	}
