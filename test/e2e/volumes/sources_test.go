@@ -18,7 +18,7 @@ func TestTaskStaysWithItsFile(t *testing.T) {
 	s := newShop(t)
 	const project = `services:
   db: {<<: *app, volumes: ["./app.db:/app.db"], environment: {VERSION: "%d"}}
-  web: {<<: *app, expose: ["80"], volumes: ["./web.conf:/etc/web.conf%s"]}
+  web: {<<: *app, command: [httpd, -f, -p, "80"], expose: ["80"], volumes: ["./web.conf:/etc/web.conf%s"]}
 `
 	s.write(fmt.Sprintf(project, 1, ""))
 	for _, d := range s.site.Nodes {
