@@ -26,7 +26,7 @@ const assignmentWait = 30 * time.Second
 // mayHold reports whether the container's task would outlast a client's stop. The caller holds the lock.
 func (c *Container) mayHold() bool {
 	// Earlier clients give only the ID, and their deploys remove the mark, also from a task that is held.
-	ofCompose := c.rec.OfCompose || c.rec.Replica != "" || c.rec.Held
+	ofCompose := c.rec.OfCompose || c.rec.Replica.IsGiven() || c.rec.Held
 	if !ofCompose || c.rec.TaskID == "" || c.rec.OneOff || c.rec.Discarded {
 		return false
 	}

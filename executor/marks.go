@@ -60,8 +60,8 @@ func (v *containerVolumes) markMeanwhile(ctx context.Context, c *Container) (sto
 
 func (v *containerVolumes) mark(ctx context.Context, rec Record) error {
 	for _, m := range rec.Volumes() {
-		// A named volume has room for one mark of each service.
-		if !m.Kept() && (m.Anonymous || !m.RW || rec.Replica.IsFurther()) {
+		// A named volume has room for one mark of each service, and the mark only brings a host name back.
+		if !m.Kept() && (m.Anonymous || !m.RW || !rec.Replica.NamesHost()) {
 			continue
 		}
 		vol, err := v.store.Get(m.Name)

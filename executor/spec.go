@@ -53,12 +53,12 @@ func (w *specWriter) runtimeSpec(r Record, root, netns string) (jail.Spec, error
 
 // setHostname gives a container in the host's network or UTS namespace the host's name, as Docker
 // does, unless it has one of its own. Other tasks of a replica are named after that, because their data may be stored under
-// that name. A further replica without unnamed volumes has no data of its own.
+// that name. Without unnamed volumes, only the first replica of a Compose service is.
 func (w *specWriter) setHostname(r *Record) {
 	if (r.Host || r.HostConfig.UTSMode.IsHost()) && r.Config.Hostname == "" {
 		r.Config.Hostname = w.hostname
 	}
-	if r.Replica.IsFirst() || hasAnonymous(*r) {
+	if r.Replica.NamesHost() || mayClaim(*r) {
 		r.Config.Hostname = cmp.Or(r.Config.Hostname, string(r.Replica))
 	}
 }

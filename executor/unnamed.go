@@ -12,6 +12,7 @@ import (
 
 	"satld/internal/model/replica"
 	"satld/internal/model/traits"
+	"satld/internal/model/volumeapi"
 	"satld/internal/util/loop"
 )
 
@@ -27,7 +28,7 @@ const (
 // inheritVolumes replaces the anonymous volumes of a new container with those that its replica has kept.
 func inheritVolumes(r *Record, kept replica.Volumes) {
 	for i := range r.Mounts {
-		if m := &r.Mounts[i]; m.Anonymous && kept[m.Destination] != "" {
+		if m := &r.Mounts[i]; isKeepable(*r, *m) && kept[m.Destination] != "" {
 			m.Name = kept[m.Destination]
 			keep(*r, m)
 		}
@@ -54,10 +55,13 @@ func keep(r Record, m *MountPoint) {
 }
 
 // mayClaim reports whether a container has volumes that its replica does not keep yet.
-func mayClaim(r Record) bool { return r.Replica != "" && hasAnonymous(r) }
+func mayClaim(r Record) bool {
+	return r.Replica != "" && slices.ContainsFunc(r.Mounts, func(m MountPoint) bool { return isKeepable(r, m) })
+}
 
-func hasAnonymous(r Record) bool {
-	return slices.ContainsFunc(r.Mounts, func(m MountPoint) bool { return m.Anonymous })
+// isKeepable reports whether a mount is an anonymous volume whose own files count as data.
+func isKeepable(r Record, m MountPoint) bool {
+	return m.Anonymous && volumeapi.HasOwnFiles(m.VolumeSpec().Options) && r.Replica.Keeps(m.Destination)
 }
 
 // claimsUnwritten reports whether a container's volumes are data before it has written to them, because a server may
@@ -88,7 +92,7 @@ func (v *containerVolumes) claimChanged(ctx context.Context, c *Container) error
 func (v *containerVolumes) claim(ctx context.Context, c *Container, hasData func(MountPoint) bool) error {
 	rec := c.record()
 	for i, m := range rec.Mounts {
-		if !m.Anonymous || !hasData(m) {
+		if !isKeepable(rec, m) || !hasData(m) {
 			continue
 		}
 		if err := ctx.Err(); err != nil {

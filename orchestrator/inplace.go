@@ -32,8 +32,10 @@ func planReplicaIDs(s *snapshot.Snapshot) (intents []intent.Intent) {
 		return nil
 	}
 	for _, t := range s.Live {
-		wanted := s.ReplicaIn(t.Slot.Number, service)
-		if wanted == "" || wanted.Number() == replica.Of(t.Task).Number() || renewed(s, t, service) {
+		own, wanted := replica.Of(t.Task), s.ReplicaIn(t.Slot.Number, service)
+		// A task that has started without unnamed volumes has no further use for the ID of its former stack.
+		outgrown := own.IsDerived() && wanted.IsGiven() && t.Runs() && !replica.HasVolumes(t.Task)
+		if wanted == "" || wanted.Number() == own.Number() && !outgrown || renewed(s, t, service) {
 			continue
 		}
 		identified := t.Edit()

@@ -86,6 +86,28 @@ func TestReplicaOfEachSlot(t *testing.T) {
 	}
 }
 
+func TestServiceWithoutIDHasADerivedOne(t *testing.T) {
+	service := serviceOf(2)
+	derived := replica.Derived(service.ID)
+	idIn := func(key snapshot.Key) replica.ID {
+		return replica.Of(snapshot.New(View{Service: service, Nodes: upNodes("n1", "n2")}, epoch).NewTask(key).Task)
+	}
+	if first, second := idIn(snapshot.Key{Number: 1}), idIn(snapshot.Key{Number: 2}); first != derived || second != derived+"-2" {
+		t.Errorf("the replicas of %s are %q and %q", derived, first, second)
+	}
+
+	service.Spec.Mode = &api.ServiceSpec_Global{Global: &api.GlobalService{}}
+	first, second := idIn(snapshot.Key{NodeID: "n1"}), idIn(snapshot.Key{NodeID: "n2"})
+	if first == second || first.First() != derived || second.First() != derived {
+		t.Errorf("the replicas of %s on two nodes are %q and %q", derived, first, second)
+	}
+
+	service.Spec.Update = &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST}
+	if id := idIn(snapshot.Key{NodeID: "n1"}); id != "" {
+		t.Errorf("with start-first, a task has the ID %s", id)
+	}
+}
+
 // Otherwise a later stop and start would give the second replica the old data of another one.
 func TestScaleDownTakesTheLastReplicaWithData(t *testing.T) {
 	id := replica.NewID()

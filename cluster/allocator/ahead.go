@@ -23,10 +23,11 @@ func (a *Allocator) Ahead(s *api.Service, tasks []*api.Task) {
 	var freebsd bool
 	a.store.View(func(tx store.ReadTx) {
 		freebsd = slices.ContainsFunc(slices.Collect(storepeek.EachNode(tx)), isFreeBSD)
+		tasks = filter(tasks, func(t *api.Task) bool { return !needsPlacing(tx, t) })
 	})
 	now := time.Now()
 	for _, t := range tasks {
-		if len(t.Spec.Networks) > 0 || mayBeTied(t) || t.Endpoint != nil && t.Endpoint.Spec != nil && len(t.Endpoint.Spec.Ports) > 0 {
+		if len(t.Spec.Networks) > 0 || t.Endpoint != nil && t.Endpoint.Spec != nil && len(t.Endpoint.Spec.Ports) > 0 {
 			continue
 		}
 		*t = *orchestrator.PlaceImage(t, freebsd)

@@ -15,7 +15,7 @@
 //   - volumes.go: the node that has a task's volumes.
 //   - external.go: the nodes that have the volumes which a task must not create.
 //   - binds.go: the node that has the data of its bind mounts, which directories.go and firstuse.go find.
-//   - unnamed.go: the unnamed volumes that the replica of a Compose service keeps.
+//   - unnamed.go: the unnamed volumes that a replica keeps.
 //   - handover.go: the wait for another service that is giving the same data up.
 //
 // A pass reads only what a change concerns (view.go). A task that needs none of this is created as

@@ -5,9 +5,18 @@ package allocator
 import (
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/cluster/internal/volumestate"
 	"satld/internal/model/replica"
 	"satld/swarmspec"
 )
+
+// mayTie reports whether a task mayBeTied, or is about to get the unnamed volumes of its replica.
+func (p *volumePlacer) mayTie(t *api.Task) bool { return mayBeTied(t) || hasUnnamed(p.volumes, t) }
+
+func hasUnnamed(volumes volumestate.State, t *api.Task) bool {
+	_, has := volumes.Unnamed[replica.Of(t)]
+	return has
+}
 
 // withUnnamed returns a task with the unnamed volumes of its replica, which then count like named ones. A task that is
 // already allocated gets only those that it has. It is a copy if they have changed.
@@ -37,7 +46,7 @@ func keptUnnamed(v allocView) map[string]string {
 	services := make(map[replica.ID]bool)
 	for _, s := range v.services {
 		for _, spec := range swarmspec.Serving(s) {
-			services[replica.In(spec.Annotations.Labels)] = true
+			services[replica.OfService(s.ID, spec.Annotations.Labels)] = true
 		}
 	}
 	kept := make(map[string]string)

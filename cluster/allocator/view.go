@@ -103,7 +103,7 @@ func readAllocView(tx store.ReadTx, pool netip.Prefix, in scope) (v allocView, e
 	v.readNetworks(tx, in)
 	var volumesErr, claimsErr error
 	placements := in.full || in.placements
-	if placements || slices.ContainsFunc(v.tasks, mayBeTied) {
+	if placements || slices.ContainsFunc(v.tasks, func(t *api.Task) bool { return needsPlacing(tx, t) }) {
 		v.volumes, volumesErr = volumestate.Read(tx)
 	}
 	if placements {
@@ -185,21 +185,22 @@ func (v *allocView) readPlaced(tx store.ReadTx) {
 // readDataUsers adds the tasks of the services whose data bears on the pass.
 func (v *allocView) readDataUsers(tx store.ReadTx, placements bool) {
 	wanted, stacks := map[string]bool{}, map[string]bool{}
-	for _, t := range filter(v.tasks, mayBeTied) {
+	for _, t := range filter(v.tasks, func(t *api.Task) bool { return needsPlacing(tx, t) }) {
 		wanted[t.ServiceID] = true // also if that service is removed
 		if t.NodeID == "" && stackOf(t) != "" {
 			stacks[stackOf(t)] = true
 		}
 	}
 	binds := placements || slices.ContainsFunc(v.tasks, hasBinds) // any two services can share a directory
-	var hasUnnamed map[replica.ID]bool
+	var withUnnamed map[replica.ID]bool
 	if placements {
-		hasUnnamed = v.servicesWithUnnamed()
+		withUnnamed = v.servicesWithUnnamed()
 	}
 	for _, s := range v.services {
 		labels := s.Spec.Annotations.Labels
 		mayShare := stacks[labels[swarmspec.LabelStack]] && mayBeTied(&api.Task{Spec: s.Spec.Task}) // see newData
-		if mayShare || binds && serviceHasBinds(s) || hasUnnamed[replica.In(labels)] {
+		keeps := len(withUnnamed) > 0 && withUnnamed[replica.OfService(s.ID, labels)]
+		if mayShare || binds && serviceHasBinds(s) || keeps {
 			wanted[s.ID] = true
 		}
 	}
@@ -245,9 +246,15 @@ func hasVolumes(t *api.Task) bool { return len(traits.OfTask(t).Volumes()) > 0 }
 
 func hasBinds(t *api.Task) bool { return len(swarmspec.BindMounts(&t.Spec)) > 0 }
 
-// mayBeTied reports whether data or a fixed address may decide a task's node.
+// mayBeTied reports whether data or a fixed address may decide a task's node. Nearly every task has a derived ID, so
+// that only counts with volumes.
 func mayBeTied(t *api.Task) bool {
-	return replica.Of(t) != "" || hasFixedAddress(t) || len(traits.OfTask(t).Data) > 0
+	return replica.Of(t).IsGiven() || hasFixedAddress(t) || len(traits.OfTask(t).Data) > 0
+}
+
+// needsPlacing is volumePlacer.mayTie for a caller that has not read the volumes.
+func needsPlacing(tx store.ReadTx, t *api.Task) bool {
+	return mayBeTied(t) || volumestate.HasUnnamed(tx, replica.Of(t))
 }
 
 func writesData(t *api.Task) bool {

@@ -69,7 +69,7 @@ func newVolumePlacer(v allocView) *volumePlacer {
 	}
 	p.dirs = newDirectories(v, p.nodes)
 	for _, t := range v.tasks {
-		if mayBeTied(t) {
+		if p.mayTie(t) {
 			p.tasks[slotOf(t)] = append(p.tasks[slotOf(t)], t)
 			p.take(t)
 		}
@@ -100,7 +100,7 @@ func (p *volumePlacer) take(t *api.Task) {
 
 // update replaces a task by its new version, so that the next one takes it into account.
 func (p *volumePlacer) update(t *api.Task) {
-	if !mayBeTied(t) {
+	if !p.mayTie(t) {
 		return
 	}
 	for _, list := range [][]*api.Task{p.tasks[slotOf(t)], p.dirs.tasks} {

@@ -234,7 +234,7 @@ func (c *Catalog) Prune(ctx context.Context, named bool, match func(volume.Volum
 	return report, nil
 }
 
-// isClaimed reports whether a volume may have the data of a Compose replica, although it is anonymous.
+// isClaimed reports whether a volume may have the data of a replica, although it is anonymous.
 func isClaimed(v volume.Volume) bool { return v.Labels[replica.Label] != "" }
 
 // checkNeeded returns an error if a task needs a volume, even if no container has it now.

@@ -35,6 +35,25 @@ func anonymousVolumeWarnings(spec *swarm.ServiceSpec, ofImage map[string]struct{
 	return []string{fmt.Sprintf("service %s: each new task loses the files in %s: to keep them, mount a named volume there", spec.Name, strings.Join(d.Scratch, ", "))}
 }
 
+// KeptWarnings tells the creator of a service that its replicas will keep unnamed volumes, which Swarm's do not. Without
+// the image on this node, it knows only those of the spec. A deploy shows NewDescription instead.
+func (k *Checker) KeptWarnings(spec *api.ServiceSpec) []string {
+	hold, held := k.traitsOf(spec, k.withImageVolumes(spec, traits.Seen{})).Held(traits.WritesUnnamed)
+	if !held {
+		return nil
+	}
+	return escape.Lines([]string{fmt.Sprintf("service %s keeps %s, so each replica stays on its node, and updates stop it first. %s",
+		spec.Annotations.Name, hold.Name, noDataAdvice(spec))})
+}
+
+// noDataAdvice says how a service ceases to keep its unnamed volumes.
+func noDataAdvice(spec *api.ServiceSpec) string {
+	if replica.In(spec.Annotations.Labels) == "" {
+		return "If it keeps no data there, set start-first" + howFor(spec, startFirst)
+	}
+	return "If it keeps no data there, deploy once with --renew-anon-volumes, and set start-first" + howFor(spec, startFirst)
+}
+
 // UnnamedWarnings says what the next spec of a service means for the unnamed volumes that it keeps. next is nil
 // for a removal, and current at creation.
 func (k *Checker) UnnamedWarnings(next *api.ServiceSpec, current *api.Service) (warnings []string) {
@@ -42,17 +61,18 @@ func (k *Checker) UnnamedWarnings(next *api.ServiceSpec, current *api.Service) (
 		return nil
 	}
 	name, ofReplicas := current.Spec.Annotations.Name, k.unnamedOfEach(current)
-	for _, unnamed := range ofReplicas {
-		warnings = append(warnings, leftBehindWarnings(&current.Spec, next, traits.Seen{Unnamed: unnamed})...)
-	}
 	if next == nil {
-		return warnings
+		return leftBehindWarnings(&current.Spec, nil, ofReplicas)
 	}
+	next = k.identified(next, current)
+	if renews(current, next) {
+		return renewalWarnings(&current.Spec, next, ofReplicas)
+	}
+	warnings = leftBehindWarnings(&current.Spec, next, ofReplicas)
 	if len(ofReplicas) > 1 && sharesInstead(next, ofReplicas[0]) {
 		warnings = append(warnings, fmt.Sprintf("WARNING: each replica of service %s has data of its own, but they would share the new mount: "+
 			"to keep them apart, put {{.Task.Slot}} into the name of its source", name))
 	}
-	warnings = append(warnings, renewalWarnings(&current.Spec, next, ofReplicas)...)
 	if traits.OfService(next).Order != traits.ChosenStartFirst {
 		return warnings
 	}
@@ -71,35 +91,62 @@ func sharesInstead(spec *api.ServiceSpec, unnamed replica.Volumes) bool {
 	})
 }
 
-// leftBehindWarnings names the unnamed volumes of a replica that the next spec, which may be nil, does not mount.
-func leftBehindWarnings(current, next *api.ServiceSpec, seen traits.Seen) (warnings []string) {
+// releaseUnnamed makes a spec replace the tasks if it ceases to keep their unnamed volumes. The deploy that warns of that is
+// then the one that does it, and its rollback returns to the volumes. current is nil at creation.
+func (k *Checker) releaseUnnamed(next *api.ServiceSpec, current *api.Service) {
+	if current == nil || traits.FromStore(next).KeepsUnnamed() || replica.In(current.Spec.Annotations.Labels) != "" {
+		return
+	}
+	if traits.FromStore(&current.Spec).KeepsUnnamed() && len(k.unnamedOf(current)) > 0 {
+		next.Task.ForceUpdate = max(next.Task.ForceUpdate, current.Spec.Task.ForceUpdate+1)
+	}
+}
+
+// identified returns the next spec of a service with the replica.ID that the leader will store in it.
+func (k *Checker) identified(next *api.ServiceSpec, current *api.Service) *api.ServiceSpec {
+	out := *next
+	k.Cluster.Store().View(func(tx store.ReadTx) {
+		out.Annotations.Labels = revision.ReplicaAfter(tx, current, next).Put(next.Annotations.Labels)
+	})
+	return &out
+}
+
+// renews reports whether an identified spec gives a service another replica.ID.
+func renews(current *api.Service, next *api.ServiceSpec) bool {
+	return replica.OfService(current.ID, next.Annotations.Labels) != replica.OfService(current.ID, current.Spec.Annotations.Labels)
+}
+
+// leftBehindWarnings names the unnamed volumes of replicas that the next spec, which may be nil, does not mount.
+func leftBehindWarnings(current, next *api.ServiceSpec, ofReplicas []replica.Volumes) (warnings []string) {
+	for _, unnamed := range ofReplicas {
+		for _, data := range leftBehind(current, next, traits.Seen{Unnamed: unnamed}) {
+			warnings = append(warnings, fmt.Sprintf("WARNING: service %s leaves its data in %s behind: a rollback returns to it, "+
+				"and `satl volume clone %s NAME` copies it to a named volume", current.Annotations.Name, data, data.Mount.Source))
+		}
+	}
+	return escape.Lines(warnings)
+}
+
+func leftBehind(current, next *api.ServiceSpec, seen traits.Seen) []traits.Data {
 	var kept []api.Mount
 	if next != nil {
 		kept = traits.Describe(traits.FromStore(next), seen).Volumes()
 	}
-	for _, data := range traits.Describe(traits.FromStore(current), seen).Data {
-		if data.Kind != traits.Unnamed || slices.ContainsFunc(kept, func(m api.Mount) bool { return m.Source == data.Mount.Source }) {
-			continue
-		}
-		warnings = append(warnings, fmt.Sprintf("WARNING: service %s leaves its data in %s behind: a rollback returns to it, "+
-			"and `satl volume clone %s NAME` copies it to a named volume", current.Annotations.Name, data, data.Mount.Source))
-	}
-	return escape.Lines(warnings)
+	return slices.DeleteFunc(traits.Describe(traits.FromStore(current), seen).Data, func(data traits.Data) bool {
+		return data.Kind != traits.Unnamed || slices.ContainsFunc(kept, func(m api.Mount) bool { return m.Source == data.Mount.Source })
+	})
 }
 
 // renewalWarnings names what a renewal leaves behind, because no rollback returns to that.
 func renewalWarnings(current, next *api.ServiceSpec, ofReplicas []replica.Volumes) (warnings []string) {
 	name, id := current.Annotations.Name, replica.In(current.Annotations.Labels)
-	if id == "" || revision.ReplicaAfter(current, next) == id {
-		return nil
-	}
 	for _, unnamed := range ofReplicas {
 		for _, target := range slices.Sorted(maps.Keys(unnamed)) {
 			warnings = append(warnings, fmt.Sprintf("WARNING: service %s gets an empty volume at %s: `satl volume clone %s NAME` copies its former data to a named volume",
 				name, target, unnamed[target]))
 		}
 	}
-	if data, writes := traits.OfService(next).Written(); writes && next.Task.GetContainer().Hostname == "" {
+	if data, writes := traits.OfService(next).Written(); writes && id != "" && next.Task.GetContainer().Hostname == "" {
 		warnings = append(warnings, fmt.Sprintf("WARNING: service %s gets a new hostname: if the data in %s is stored under the hostname, as RabbitMQ's is, "+
 			"add `hostname: %s` to the service", name, data, id))
 	}
@@ -118,10 +165,7 @@ func (k *Checker) checkCanaryData(next *api.ServiceSpec, current *api.Service) e
 
 // keptUnnamed returns an unnamed volume that a service keeps with its next spec.
 func (k *Checker) keptUnnamed(next *api.ServiceSpec, current *api.Service) (name string, keeps bool) {
-	if revision.ReplicaAfter(&current.Spec, next) != replica.In(current.Spec.Annotations.Labels) {
-		return "", false
-	}
-	hold, held := traits.Describe(traits.FromStore(next), traits.Seen{Unnamed: k.unnamedOf(current)}).Held(traits.WritesUnnamed)
+	hold, held := traits.Describe(traits.FromStore(k.identified(next, current)), k.seenBefore(next, current)).Held(traits.WritesUnnamed)
 	return hold.Name, held
 }
 
@@ -135,9 +179,6 @@ func (k *Checker) unnamedOf(s *api.Service) replica.Volumes {
 
 // unnamedOfEach returns the unnamed volumes in which the tasks of a service keep data, for each replica that has any.
 func (k *Checker) unnamedOfEach(s *api.Service) (ofReplicas []replica.Volumes) {
-	if replica.In(s.Spec.Annotations.Labels) == "" {
-		return nil
-	}
 	byID := map[replica.ID]replica.Volumes{}
 	k.Cluster.Store().View(func(tx store.ReadTx) {
 		for _, t := range traits.Current(storepeek.TasksOf(tx, s.ID)) {
@@ -162,7 +203,7 @@ func (k *Checker) checkReplicaID(spec *swarm.ServiceSpec) error {
 		return fault.Invalid("label %s=%s names one replica of another service: leave it out", replica.Label, id)
 	}
 	for _, s := range objects.Services(k.Cluster) {
-		if other := s.Spec.Annotations; other.Name != spec.Name && replica.In(other.Labels) == id {
+		if other := s.Spec.Annotations; other.Name != spec.Name && replica.OfService(s.ID, other.Labels) == id {
 			return fault.Conflict("label %s=%s belongs to service %s and its unnamed volumes: leave it out", replica.Label, id, other.Name)
 		}
 	}

@@ -11,8 +11,6 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/condition"
-	"satld/internal/model/replica"
-	"satld/internal/model/revision"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 	"satld/swarmspec"
@@ -24,8 +22,7 @@ func (k *Checker) NewDescription(next *api.ServiceSpec, current *api.Service) st
 	if current == nil {
 		return k.describe(next, traits.Seen{})
 	}
-	next = next.Copy()
-	next.Annotations.Labels = revision.ReplicaAfter(&current.Spec, next).Put(next.Annotations.Labels)
+	next = k.identified(next, current)
 	var seen traits.Seen // only tasks find this, so no deploy has shown it
 	if !sameTasks(next, &current.Spec) {
 		seen = k.seenBefore(next, current)
@@ -38,7 +35,7 @@ func (k *Checker) NewDescription(next *api.ServiceSpec, current *api.Service) st
 
 // seenBefore returns what the tasks of a service have found that also holds for its next spec.
 func (k *Checker) seenBefore(next *api.ServiceSpec, current *api.Service) (seen traits.Seen) {
-	if revision.ReplicaAfter(&current.Spec, next) == replica.In(current.Spec.Annotations.Labels) {
+	if !renews(current, k.identified(next, current)) {
 		seen.Unnamed = k.unnamedOf(current)
 	}
 	k.Cluster.Store().View(func(tx store.ReadTx) {
@@ -48,9 +45,13 @@ func (k *Checker) seenBefore(next *api.ServiceSpec, current *api.Service) (seen 
 }
 
 func (k *Checker) describe(spec *api.ServiceSpec, seen traits.Seen) string {
+	return k.traitsOf(spec, k.withImageVolumes(spec, seen)).String()
+}
+
+func (k *Checker) withImageVolumes(spec *api.ServiceSpec, seen traits.Seen) traits.Seen {
 	image, _ := imageConfig(spec.Task.GetContainer().Image, k.Images)
 	seen.ImageVolumes = slices.Collect(maps.Keys(image.Volumes))
-	return k.traitsOf(spec, seen).String()
+	return seen
 }
 
 func (k *Checker) traitsOf(spec *api.ServiceSpec, seen traits.Seen) traits.Description {

@@ -49,8 +49,7 @@ func (k *Checker) GuessedGapWarning(next *api.ServiceSpec, current *api.Service)
 			"If two copies may run at once, set start-first" + howFor(next, startFirst)
 	}
 	if hold, held := d.Held(traits.WritesUnnamed); held && len(seen.Unnamed) > 0 {
-		return escape.Line(gapText(next) + ". It may keep data in " + hold.Name + ". " +
-			"If it keeps none there, deploy once with --renew-anon-volumes, and set start-first" + howFor(next, startFirst))
+		return escape.Line(gapText(next) + ". It may keep data in " + hold.Name + ". " + noDataAdvice(k.identified(next, current)))
 	}
 	return ""
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/replica"
+	"satld/internal/model/revision"
 )
 
 func TestRenewalNamesWhatItLeavesBehind(t *testing.T) {
@@ -28,7 +29,11 @@ func TestRenewalNamesWhatItLeavesBehind(t *testing.T) {
 		current, _ := storeWithPreset(t, presetSpec(t, c.container, `"Labels":{"satl.replica":"c47a09e1b2d3"},`), nil, nil)
 		next := current.Spec.Copy()
 		next.Annotations.Labels, next.Task.ForceUpdate = replica.NewID().Put(nil), c.forced
-		got := strings.Join(renewalWarnings(&current.Spec, next, c.unnamed), "\n")
+		next.Annotations.Labels = revision.ReplicaAfter(nil, current, next).Put(nil)
+		var got string
+		if renews(current, next) {
+			got = strings.Join(renewalWarnings(&current.Spec, next, c.unnamed), "\n")
+		}
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: %q", name, got)
 		}

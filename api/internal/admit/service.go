@@ -68,6 +68,7 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 	if err != nil {
 		return nil, Result{}, err
 	}
+	k.releaseUnnamed(grpcSpec, current)
 	ofDatabase, err := checkDatabase(current, grpcSpec)
 	if err != nil {
 		return nil, Result{}, inStack(spec, err)
@@ -114,6 +115,7 @@ func (k *Checker) Preview(spec *swarm.ServiceSpec, current *api.Service) (next *
 	if next, err = storedSpec(spec); err != nil {
 		return nil, nil, err
 	}
+	k.releaseUnnamed(next, current)
 	ofDatabase, err := checkDatabase(current, next)
 	if err != nil {
 		return nil, nil, inStack(spec, err)

@@ -239,6 +239,7 @@ func (h *Handler) create(w http.ResponseWriter, r *http.Request) error {
 	if err := access.EnsureCluster(r.Context(), h.Cluster); err != nil {
 		return err
 	}
+	admitted.Warnings = append(admitted.Warnings, h.Admit.KeptWarnings(grpcSpec)...)
 	id, err := h.Writer.Create(r.Context(), grpcSpec, auth)
 	if err != nil {
 		return err
@@ -293,6 +294,7 @@ func (h *Handler) update(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	admitted.Warnings = append(admitted.Warnings, h.ifRestarts(h.Admit.GuessedGapWarning(grpcSpec, current), grpcSpec, current)...)
+	admitted.Warnings = slices.Concat(admitted.Warnings, h.Admit.UnnamedWarnings(grpcSpec, current), h.Admit.HiddenFileWarnings(grpcSpec, current))
 	req := &api.UpdateServiceRequest{ServiceID: current.ID, Spec: grpcSpec, Rollback: rollback}
 	if err := h.Writer.Update(r.Context(), req, version, auth, r.URL.Query().Get("registryAuthFrom")); err != nil {
 		return err

@@ -22,6 +22,7 @@ import (
 	"satld/api/satl"
 	"satld/cluster"
 	"satld/cluster/objects"
+	"satld/internal/model/replica"
 	"satld/internal/model/stacks"
 	"satld/internal/store/limits"
 	"satld/internal/util/fault"
@@ -133,6 +134,9 @@ func (h *Handler) ifRestarts(warning string, next *api.ServiceSpec, current *api
 
 // renamed returns the spec in which a removed service continues under another name, or nil.
 func (h *Handler) renamed(removed *api.Service, specs []*api.ServiceSpec) *api.ServiceSpec {
+	if replica.In(removed.Spec.Annotations.Labels) == "" {
+		return nil // a derived ID ends with its service
+	}
 	for _, spec := range specs {
 		if h.serviceNamed(spec.Annotations.Name) == nil && stacks.Renames(spec, &removed.Spec) {
 			return spec

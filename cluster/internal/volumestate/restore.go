@@ -62,7 +62,7 @@ func runsWithout(tx store.ReadTx, o Offer, name string) (bool, error) {
 	}
 	for s := range storepeek.EachService(tx) {
 		if task := composeTask(&s.Spec); task.Stack == o.Project && task.Is(o.Key) {
-			u, err := unnamedOf(tx, replica.In(s.Spec.Annotations.Labels).Numbered(o.Replica.Number()))
+			u, err := unnamedOf(tx, replica.OfService(s.ID, s.Spec.Annotations.Labels).Numbered(o.Replica.Number()))
 			return u.Volumes()[o.Target] != name, err
 		}
 	}
@@ -118,8 +118,7 @@ func FindRestoration(tx store.ReadTx, spec *api.ServiceSpec) (Restoration, error
 	}
 	r.taken = HasReplica(tx, latest.Replica)
 	if latest.Stack != composeTask(spec).Stack { // a rollback or a restore can bring the original back
-		hasVolumes := store.GetResource(tx, unnamedID(latest.Replica)) != nil
-		r.taken = r.taken || hasVolumes || stackExists(tx, latest.Stack)
+		r.taken = r.taken || HasUnnamed(tx, latest.Replica) || stackExists(tx, latest.Stack)
 	}
 	return r, nil
 }
@@ -186,7 +185,7 @@ func IdentifyByName(tx store.ReadTx, spec *api.ServiceSpec) {
 	if replica.In(spec.Annotations.Labels) == "" || task.Stack == "" || !traits.OfService(spec).Has(traits.WritesPath) {
 		return
 	}
-	if id := task.StableID(); !HasReplica(tx, id) && store.GetResource(tx, unnamedID(id)) == nil {
+	if id := task.StableID(); !HasReplica(tx, id) && !HasUnnamed(tx, id) {
 		spec.Annotations.Labels = id.Put(spec.Annotations.Labels)
 	}
 }
@@ -194,7 +193,7 @@ func IdentifyByName(tx store.ReadTx, spec *api.ServiceSpec) {
 // HasReplica reports whether a service has an ID.
 func HasReplica(tx store.ReadTx, id replica.ID) bool {
 	for s := range storepeek.EachService(tx) {
-		if replica.In(s.Spec.Annotations.Labels) == id {
+		if replica.OfService(s.ID, s.Spec.Annotations.Labels) == id {
 			return true
 		}
 	}
@@ -228,7 +227,7 @@ func (r Restoration) Apply(tx store.Tx, spec *api.ServiceSpec) error {
 		for _, target := range slices.Sorted(maps.Keys(volumes)) {
 			u = u.restored(volumes[target], target)
 		}
-		if err := records.Put(tx, unnamedKind, unnamedID(u.Replica), u); err != nil {
+		if err := records.Put(tx, unnamedKind, u.Replica.Record(), u); err != nil {
 			return err
 		}
 	}

@@ -22,8 +22,6 @@ import (
 // unnamedKind is the kind of the resources that hold an Unnamed.
 const unnamedKind = "satl.unnamed-volumes"
 
-func unnamedID(id replica.ID) string { return "unnamed-" + string(id) }
-
 // lastWrite is how long after the order to stop a task's first write still outranks that of its successor.
 const lastWrite = 10 * time.Minute
 
@@ -116,17 +114,22 @@ func storeClaims(tx store.Tx, nodeID string, volumes []Reported, now time.Time) 
 		} else if writer.NodeID != nodeID || replica.Of(writer) != u.Replica {
 			continue // a node speaks only for its own tasks
 		}
-		if err := records.Put(tx, unnamedKind, unnamedID(u.Replica), u.with(Claimed{v.Name, v.Claim}, writer, now)); err != nil {
+		if err := records.Put(tx, unnamedKind, u.Replica.Record(), u.with(Claimed{v.Name, v.Claim}, writer, now)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// HasUnnamed reports whether a replica has claimed a volume.
+func HasUnnamed(tx store.ReadTx, id replica.ID) bool {
+	return id != "" && store.GetResource(tx, id.Record()) != nil
+}
+
 // unnamedOf returns the choice of a replica, which is empty before its first claim.
 func unnamedOf(tx store.ReadTx, id replica.ID) (u Unnamed, err error) {
 	u.Replica = id
-	if r := store.GetResource(tx, unnamedID(id)); r != nil {
+	if r := store.GetResource(tx, id.Record()); r != nil {
 		err = records.Decode(r, &u)
 	}
 	return u, err
@@ -149,7 +152,7 @@ func forgetUnnamed(tx store.Tx) error {
 	}
 	services := make(map[replica.ID]bool)
 	for s := range storepeek.EachService(tx) {
-		services[replica.In(s.Spec.Annotations.Labels)] = true
+		services[replica.OfService(s.ID, s.Spec.Annotations.Labels)] = true
 	}
 	maps.DeleteFunc(unused, func(id replica.ID, _ Unnamed) bool { return services[id.First()] })
 	state, err := Read(tx)
@@ -158,7 +161,7 @@ func forgetUnnamed(tx store.Tx) error {
 	}
 	for id, u := range unused {
 		if !slices.ContainsFunc(u.names(), func(name string) bool { return len(state.Locations[name]) > 0 }) {
-			err = errors.Join(err, store.DeleteResource(tx, unnamedID(id)))
+			err = errors.Join(err, store.DeleteResource(tx, id.Record()))
 		}
 	}
 	return err

@@ -11,7 +11,7 @@ import (
 // Describe is traits.OfService with what the conditions of the tasks add to the order of updates. Package traits
 // cannot read these, because the client uses it too.
 func Describe(s *api.ServiceSpec, tasks ...*api.Task) traits.Description {
-	spec, seen := traits.FromStore(s), traits.SeenIn(s, tasks...)
+	spec, seen := traits.FromStore(s), traits.SeenBy(tasks...)
 	seen.NoListener = !spec.Several && NoListener(tasks...)
 	return traits.Describe(spec, seen)
 }

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package replica lets the replica of a Compose service outlast its tasks, as Docker's container outlasts its processes.
+// Package replica lets the replica of a service outlast its tasks, as Docker's container outlasts its processes.
 //
-// `satl compose` gives the service an ID, and the orchestrator passes it to the tasks of one slot. The ID is their host name.
-// The further replicas have that ID with their number, which is their host name only if they have unnamed volumes.
-// A node marks the unnamed volumes of such a task with a Claim. The leader chooses among the claims, and tells the tasks
+// `satl compose` gives a service an ID, and any other service has a Derived one. The orchestrator passes it to the tasks
+// of one slot. The further replicas have that ID with their number, or with their node if the service is global. A task
+// with unnamed volumes has its ID as its host name, and so has the first replica of a Compose service.
+//
+// A node marks the unnamed volumes of a task with a Claim. The leader chooses among the claims, and tells the tasks
 // which Volumes to mount. A task starts only after that. A migration claims a volume only if it has changed it.
 //
 // The node also puts a Mark on each volume that the replica writes to, named or not. Exports and clones carry the
@@ -37,12 +39,13 @@ const (
 )
 
 // ID identifies a replica, and is "" for tasks that have nothing in common. That of a service and its first replica has the
-// form of a container's short ID. Release 0.7.0 ignores those of further replicas, such as c47a09e1b2d3-2.
+// form of a container's short ID. Release 0.7.0 ignores those of further replicas, such as c47a09e1b2d3-2, and derived
+// ones, such as s47a09e1b2d3.
 type ID string
 
 const idLength = 12
 
-var idPattern = regexp.MustCompile(`^[0-9a-f]{12}(-[1-9][0-9]{0,8})?$`)
+var idPattern = regexp.MustCompile(`^[0-9a-fs][0-9a-f]{11}(-[1-9][0-9]{0,8}|-n[0-9a-f]{11})?$`)
 
 // NewID returns a random ID.
 func NewID() ID {
@@ -72,13 +75,13 @@ func (id ID) IsFirst() bool { return len(id) == idLength }
 // IsFurther reports whether it is the ID of a further replica.
 func (id ID) IsFurther() bool { return len(id) > idLength }
 
-// Number returns which replica of its service it names, counted from 1, or 0 for none.
+// Number returns which replica of its service it names, counted from 1. It returns 0 for none, and for that of a node.
 func (id ID) Number() uint64 {
 	if id.IsFirst() {
 		return 1
 	}
 	_, text, _ := strings.Cut(string(id), "-")
-	number, _ := strconv.ParseUint(text, 10, 64) // idPattern allows no other text
+	number, _ := strconv.ParseUint(text, 10, 64) // 0 unless it is a number
 	return number
 }
 
@@ -92,6 +95,12 @@ func (id ID) Numbered(number uint64) ID {
 	}
 	return id.First() + "-" + ID(strconv.FormatUint(number, 10))
 }
+
+// OnNode returns the ID of a global service's replica on a node.
+func (id ID) OnNode(nodeID string) ID { return id.First() + "-n" + digestOf(nodeID) }
+
+// Record returns the ID of the store's resource that says which unnamed volumes a replica has.
+func (id ID) Record() string { return "unnamed-" + string(id) }
 
 // OfContainer returns the ID with which a container keeps its default host name.
 func OfContainer(containerID string) ID { return parse(containerID[:min(len(containerID), idLength)]) }

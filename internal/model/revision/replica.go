@@ -6,6 +6,7 @@ import (
 	"cmp"
 
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/replica"
 	"satld/internal/model/traits"
@@ -15,9 +16,13 @@ import (
 
 // ReplicaAfter returns the ID that a service has after an update. The next spec may come from a client that drops
 // the label, or has read it long ago. So only a renewal, which brings another ID and forces new tasks, ends the old one.
-func ReplicaAfter(old, next *api.ServiceSpec) replica.ID {
-	before, wanted := replica.In(old.Annotations.Labels), replica.In(next.Annotations.Labels)
-	renews := wanted != "" && wanted != before && next.Task.ForceUpdate > old.Task.ForceUpdate
+// It returns "" if the spec is to have none. tx may be nil.
+func ReplicaAfter(tx store.ReadTx, old *api.Service, next *api.ServiceSpec) replica.ID {
+	before, wanted := replica.In(old.Spec.Annotations.Labels), replica.In(next.Annotations.Labels)
+	if derived := replica.Derived(old.ID); before == "" && wanted != "" && tx != nil && store.GetResource(tx, derived.Record()) != nil {
+		before = derived // a stack with data becomes a Compose project
+	}
+	renews := wanted != "" && wanted != before && next.Task.ForceUpdate > old.Spec.Task.ForceUpdate
 	if before != "" && !renews {
 		return before
 	}

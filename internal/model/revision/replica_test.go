@@ -31,7 +31,7 @@ func TestReplicaAfter(t *testing.T) {
 		var old, next api.ServiceSpec
 		old.Annotations.Labels, next.Annotations.Labels = c.old.Put(nil), c.next.Put(nil)
 		old.Task.ForceUpdate, next.Task.ForceUpdate, next.Update = 1, c.force, &api.UpdateConfig{Order: c.order}
-		if got := ReplicaAfter(&old, &next); got != c.want {
+		if got := ReplicaAfter(nil, &api.Service{Spec: old}, &next); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/replica"
 	"satld/internal/model/volumeapi"
 )
 
@@ -27,7 +28,7 @@ type Kind int
 // The kinds of data.
 const (
 	Volume  Kind = iota
-	Unnamed      // a volume that the replica of a Compose service keeps
+	Unnamed      // a volume that a replica keeps
 	Path         // the source of a bind mount
 	File         // a Path that its node knows to be no directory
 )
@@ -66,7 +67,7 @@ func dataOf(spec Spec, seen Seen) (all []Data) {
 	}
 	for _, target := range slices.Sorted(maps.Keys(seen.Unnamed)) {
 		m, listed := first(spec.Mounts, func(m api.Mount) bool { return path.Clean(m.Target) == target })
-		if listed && (m.Type != api.MountTypeVolume || m.Source != "") {
+		if listed && !isUnnamed(m) {
 			continue // the spec now has another mount there
 		}
 		m.Type, m.Source, m.Target = api.MountTypeVolume, seen.Unnamed[target], target
@@ -81,12 +82,18 @@ func scratchOf(spec Spec, seen Seen) (targets []string) {
 	}
 	for _, m := range spec.Mounts {
 		targets = slices.DeleteFunc(targets, func(target string) bool { return target == path.Clean(m.Target) })
-		if m.Type == api.MountTypeVolume && m.Source == "" {
+		if isUnnamed(m) {
 			targets = append(targets, path.Clean(m.Target))
 		}
 	}
 	slices.Sort(targets)
-	return slices.DeleteFunc(targets, func(target string) bool { return seen.Unnamed[target] != "" })
+	id := replica.In(spec.Labels)
+	return slices.DeleteFunc(targets, func(target string) bool { return seen.Unnamed[target] != "" || !id.Keeps(target) })
+}
+
+// isUnnamed reports whether a mount is a volume without a name that has files of its own.
+func isUnnamed(m api.Mount) bool {
+	return m.Type == api.MountTypeVolume && m.Source == "" && volumeapi.HasOwnFiles(Data{Mount: m}.driverOptions())
 }
 
 func volumeData(m api.Mount, service map[string]string) Data {

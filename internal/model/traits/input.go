@@ -63,16 +63,7 @@ func OfTask(t *api.Task) Description {
 
 // OfService describes a stored service. tasks are those whose findings count. condition.Describe adds what their status says.
 func OfService(s *api.ServiceSpec, tasks ...*api.Task) Description {
-	return Describe(FromStore(s), SeenIn(s, tasks...))
-}
-
-// SeenIn is SeenBy for the tasks of a stored service.
-func SeenIn(s *api.ServiceSpec, tasks ...*api.Task) Seen {
-	seen := SeenBy(tasks...)
-	if replica.In(s.Annotations.Labels) == "" {
-		seen.Unnamed = nil // its next task does not get them
-	}
-	return seen
+	return Describe(FromStore(s), SeenBy(tasks...))
 }
 
 // OfRequest describes a spec of Docker's API that has not run.

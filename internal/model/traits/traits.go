@@ -20,8 +20,8 @@ import (
 // Description is what follows from a service's spec, and from what nodes have seen.
 type Description struct {
 	Data     []Data
-	Scratch  []string // the targets of unnamed volumes that no replica keeps
-	Keeps    bool     // each replica keeps these from the start of its next task on
+	Scratch  []string // the targets of unnamed volumes that may have data, and that no replica keeps
+	Keeps    bool     // each replica keeps its unnamed volumes, from the start of its next task on
 	Holds    []Hold   // the reasons for Overlap
 	Overlap  Overlap
 	Order    Order
@@ -91,8 +91,11 @@ const (
 
 // Describe returns the description of a service. It is a pure function.
 func Describe(spec Spec, seen Seen) Description {
+	if !spec.KeepsUnnamed() {
+		seen.Unnamed = nil // its next task does not get them
+	}
 	d := Description{Data: dataOf(spec, seen), Lifetime: lifetimeOf(spec, seen), Single: !spec.Several}
-	d.Scratch, d.Keeps = scratchOf(spec, seen), replica.In(spec.Labels) != "" && !spec.Global
+	d.Scratch, d.Keeps = scratchOf(spec, seen), spec.KeepsUnnamed()
 	hold := func(kind HoldKind, name string, overlap Overlap) {
 		d.Holds, d.Overlap = append(d.Holds, Hold{kind, name}), max(d.Overlap, overlap)
 	}
@@ -170,14 +173,25 @@ func (d Description) orderOf(spec Spec) Order {
 		return StopFirst
 	case d.MustStopFirst():
 		return StopFirst
-	case spec.Labels[LabelCanaries] != "":
+	case spec.asksForOverlap():
 		return ChosenStartFirst
 	case !*spec.StartFirst:
 		return StopFirst
-	case !facts.Filled(spec.Labels).Has(facts.UpdateOrder):
-		return ChosenStartFirst
 	}
 	return PresetStartFirst
+}
+
+// asksForOverlap reports whether the user is known to want a task and its successor to run at the same time.
+func (s Spec) asksForOverlap() bool {
+	if s.StartFirst == nil {
+		return false
+	}
+	return s.Labels[LabelCanaries] != "" || *s.StartFirst && !facts.Filled(s.Labels).Has(facts.UpdateOrder)
+}
+
+// KeepsUnnamed reports whether the tasks get a replica.ID, by which they pass their unnamed volumes on.
+func (s Spec) KeepsUnnamed() bool {
+	return replica.In(s.Labels) != "" || !s.JobMode && !s.asksForOverlap()
 }
 
 // Held returns the first hold of one of the kinds.
@@ -220,7 +234,7 @@ func (d Description) AllowsStandIn() bool { return d.Overlap != Never && !d.Pinn
 // or a fixed address.
 func (d Description) MustStopFirst() bool { return d.Has(WritesUnnamed) || d.Has(FixedAddress) }
 
-// KeepsReplica reports whether the service may get a new replica.ID. One that it has outlasts any setting.
+// KeepsReplica reports whether the service may be given a new replica.ID. One that it has outlasts any setting.
 func (d Description) KeepsReplica() bool { return d.Lifetime != JobMode && d.Order != ChosenStartFirst }
 
 func first[T any](all []T, fits func(T) bool) (found T, ok bool) {

@@ -64,6 +64,32 @@ func TestDescribe(t *testing.T) {
 	}
 }
 
+func TestWhichUnnamedVolumesAreKept(t *testing.T) {
+	compose := replica.NewID().Put(nil)
+	preset := map[string]string{facts.LabelFilled: facts.UpdateOrder.String()}
+	for name, c := range map[string]struct {
+		spec   Spec
+		target string // of the image's volume
+		kept   bool
+	}{
+		"plain service":            {Spec{StartFirst: new(false)}, "/data", true},
+		"global service":           {Spec{StartFirst: new(false), Global: true, Several: true}, "/data", true},
+		"the preset's start-first": {Spec{StartFirst: new(true), Labels: preset}, "/data", true},
+		"the user's start-first":   {Spec{StartFirst: new(true)}, "/data", false},
+		"canaries":                 {Spec{StartFirst: new(false), Labels: map[string]string{LabelCanaries: "1"}}, "/data", false},
+		"job":                      {Spec{JobMode: true}, "/data", false},
+		"temporary files":          {Spec{}, "/tmp/", false},
+		"cache":                    {Spec{}, "/var/cache/nginx", false},
+		"below /tmp":               {Spec{}, "/tmp/kafka-logs", true},
+		"/tmp in a project":        {Spec{Labels: compose}, "/tmp", true},
+		"file server":              {Spec{Mounts: volume("", "", ":/export")}, "/data", false},
+	} {
+		if kept := DescribeStarted(c.spec, Seen{ImageVolumes: []string{c.target}}).Has(WritesUnnamed); kept != c.kept {
+			t.Errorf("%s: kept is %t", name, kept)
+		}
+	}
+}
+
 func TestString(t *testing.T) {
 	filled := func(name string) map[string]string { return map[string]string{facts.LabelFilled: name} }
 	for _, c := range []struct {

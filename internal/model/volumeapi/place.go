@@ -17,9 +17,14 @@ func HoldsTasks(labels, options map[string]string) bool {
 
 // Elsewhere reports whether the data of a volume with these driver options is on a file server, or in memory.
 func Elsewhere(options map[string]string) bool {
-	kind, device := options["type"], options["device"]
-	if kind == "" && device == "" {
+	if HasOwnFiles(options) {
 		return false
 	}
+	kind, device := options["type"], options["device"]
 	return kind == "tmpfs" || !strings.HasPrefix(device, "/") || strings.HasPrefix(device, "//")
+}
+
+// HasOwnFiles reports whether a volume with these driver options stores its files, and does not mount them from another place.
+func HasOwnFiles(options map[string]string) bool {
+	return options["type"] == "" && options["device"] == ""
 }

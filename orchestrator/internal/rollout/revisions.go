@@ -95,7 +95,7 @@ func Worked(s *snapshot.Snapshot, t *snapshot.Task) bool {
 
 // CarryReplicaID gives the service's next spec the ID that belongs to its data. back says that it is a rollback.
 func CarryReplicaID(s *snapshot.Snapshot, next *api.ServiceSpec, back bool) {
-	id := revision.ReplicaAfter(&s.Service.Spec, next)
+	id := revision.ReplicaAfter(s.Tx, s.Service, next)
 	if present := replica.In(s.Service.Spec.Annotations.Labels); back && present != "" {
 		id = cmp.Or(replicaInUse(s.View.Tasks), present)
 	}

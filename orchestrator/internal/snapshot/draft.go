@@ -59,7 +59,7 @@ func (d *Draft) ChargeCurrentSpec() {
 // NewTask returns a task of the service's spec for a slot. It starts when a plan says so.
 func (s *Snapshot) NewTask(key Key) *Draft {
 	t := s.taskOf(s.Service, key)
-	identify(s, t, replica.In(s.Service.Spec.Annotations.Labels))
+	identify(s, t, s.replicaID())
 	s.describeData(t, key)
 	if s.Canaries.Holds {
 		t.State.Rollout.Canary = s.Canaries.Kind()
@@ -78,7 +78,7 @@ func (s *Snapshot) Again(old *Task, key Key) *Draft {
 	service.Spec.Task = *old.OwnSpec().Copy()
 	service.SpecVersion = old.Version().Copy()
 	t := s.taskOf(service, key)
-	identify(s, t, cmp.Or(replica.Of(old.Task).First(), replica.In(old.ServiceAnnotations.Labels), replica.In(s.Service.Spec.Annotations.Labels)))
+	identify(s, t, cmp.Or(replica.Of(old.Task).First(), replica.In(old.ServiceAnnotations.Labels), s.replicaID()))
 	if old.Endpoint != nil {
 		t.Endpoint = old.Endpoint.Copy()
 	}

@@ -14,9 +14,21 @@ import (
 
 // identify gives a new task the ID of its slot's replica. service is the ID of its service, which may be "".
 func identify(s *Snapshot, t *Draft, service replica.ID) {
-	if service != "" && s.Service.Spec.GetReplicated() != nil {
+	switch {
+	case service == "":
+	case s.Global:
+		t.Annotations.Labels = service.OnNode(t.NodeID).Put(t.Annotations.Labels)
+	case s.Service.Spec.GetReplicated() != nil:
 		t.Annotations.Labels = s.ReplicaIn(t.Slot, service).Put(t.Annotations.Labels)
 	}
+}
+
+// replicaID returns the ID of the service, or "" if its tasks keep no unnamed volumes.
+func (s *Snapshot) replicaID() replica.ID {
+	if !traits.FromStore(&s.Service.Spec).KeepsUnnamed() {
+		return ""
+	}
+	return replica.OfService(s.Service.ID, s.Service.Spec.Annotations.Labels)
 }
 
 // ReplicaIn returns the ID of the replica in a slot, if the service has the given one. A surplus slot may have none.

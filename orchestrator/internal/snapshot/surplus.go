@@ -78,7 +78,7 @@ func candidateOf(sl *Slot) *candidate {
 	if sl.keepsUnnamed() || id.IsFirst() && traits.OfTask(best.Task).MustStopFirst() {
 		return &candidate{slot: sl, best: best, worth: worth{hasData: true}}
 	}
-	w := worth{role: Leaving, reported: reported, stays: !best.Has(cause.Drain), hasID: id.IsFirst(), current: !best.Outdated}
+	w := worth{role: Leaving, reported: reported, stays: !best.Has(cause.Drain), hasID: id.NamesHost(), current: !best.Outdated}
 	for _, t := range slices.Concat(sl.Tasks, sl.StandIns) {
 		w.role = max(w.role, t.Role)
 	}

@@ -82,7 +82,7 @@ func TestVolumeOfDyingJail(t *testing.T) {
 func TestHeldRoot(t *testing.T) {
 	t.Parallel()
 	r := startOnZFS(t)
-	r.createWeb(mountDB, "--mount=type=volume,destination=/anonymous")
+	r.createWeb(mountDB, "--mount=type=volume,destination=/var/cache/web") // which no replica keeps
 	root := "zroot/satl/containers/" + r.awaitRunning("web", 1)[0].Status.ContainerStatus.ContainerID
 	anonymous := "zroot/satl/volumes/" + r.docker("volume", "ls", "-q", "--filter", "label=com.docker.volume.anonymous")
 	for _, dataset := range []string{root, anonymous} {

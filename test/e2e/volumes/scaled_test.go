@@ -79,12 +79,14 @@ func TestEachReplicaKeepsItsData(t *testing.T) {
 	s.expectEach("ls /data", "", "", "")
 }
 
-// A stack's tasks lack IDs, as the replicas that release 0.7.0 has created do.
+// With start-first, a stack's tasks lack IDs, as the replicas that release 0.7.0 has created do.
 func TestRunningReplicasKeepTheirData(t *testing.T) {
 	s := newShop(t)
-	s.write(`services: {db: {image: "app:1", command: [sleep, "1000"], stop_signal: SIGKILL, volumes: [/data], deploy: {<<: *quick, replicas: 2}}}`)
+	const project = `services: {db: {image: "app:1", command: [sleep, "1000"], stop_signal: SIGKILL, volumes: [/data], deploy: {replicas: 2, update_config: {order: %s, monitor: 100ms}}}}`
+	s.write(fmt.Sprintf(project, "start-first"))
 	s.ExpectSatl(0, "", "stack deploy --detach=false --resolve-image never -c "+s.dir+"/compose.yaml shop")
 	s.inEach(2, "echo rows$1 >/data/dump")
+	s.write(fmt.Sprintf(project, "stop-first"))
 	s.run("up --resolve-image never --force-recreate", "")
 	s.expectEach("cat /data/dump", "rows1", "rows2")
 }
@@ -108,6 +110,7 @@ func TestDrainKeepsTheLastReplicaUntilItsDeadline(t *testing.T) {
 	s.Docker("node", "update", "--availability", "pause", other)
 	s.write(fmt.Sprintf(project, "volumes"))
 	s.run("up", "")
+	s.inEach(3, writeRows)
 	s.Docker("node", "update", "--availability", "active", other)
 
 	s.Docker("node", "update", "--availability", "drain", home)

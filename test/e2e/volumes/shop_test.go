@@ -23,6 +23,13 @@ type shop struct {
 }
 
 func newShop(t *testing.T) *shop {
+	s := newPlainShop(t)
+	s.ExpectSatl(0, "", "swarm update --preset production")
+	return s
+}
+
+// newPlainShop returns a shop without the preset.
+func newPlainShop(t *testing.T) *shop {
 	harness.Parallel(t)
 	dir, site := t.TempDir(), harness.NewSite(t, 1)
 	if harness.OnLinux(t, needsOwnDisk) {
@@ -31,9 +38,7 @@ func newShop(t *testing.T) *shop {
 		site.AddNode()
 	}
 	site.Join(1, "worker")
-	s := &shop{Daemon: site.Nodes[0], site: site, dir: dir + "/shop", project: "shop"}
-	s.ExpectSatl(0, "", "swarm update --preset production")
-	return s
+	return &shop{Daemon: site.Nodes[0], site: site, dir: dir + "/shop", project: "shop"}
 }
 
 func (s *shop) write(text string) {

@@ -156,7 +156,7 @@ func (o *Operator) deploy(ctx context.Context, path, name string, s schedule.Ser
 
 // identify gives a spec with an unnamed volume its replica ID, as cmd/satl/internal/deploy/replicas.go does.
 func (o *Operator) identify(ctx context.Context, spec *swarm.ServiceSpec, s schedule.Service) error {
-	if !s.Has(schedule.Unnamed) {
+	if !s.Has(schedule.Unnamed) || s.Has(schedule.Derived) {
 		return nil
 	}
 	stored, err := o.named(ctx, spec.Name)

@@ -41,10 +41,10 @@ func (g *generator) addSharers() {
 }
 
 // addReplica adds a service with an Unnamed volume.
-func (g *generator) addReplica() {
+func (g *generator) addReplica(more ...Setting) {
 	writes := pick(g, WrittenAtStart, WrittenAtStart, WrittenAtStop, WrittenAtStop, NeverWritten)
 	order := pick(g, Setting{Preset, PresetRules}, Setting{StopFirst, 1})
-	settings := []Setting{{Unnamed, writes}, order, {Network, 1}}
+	settings := append([]Setting{{Unnamed, writes}, order, {Network, 1}}, more...)
 	if order.Field == Preset {
 		settings = append(settings, Setting{OnFailure, PresetAction})
 	}

@@ -120,8 +120,10 @@ func Generate(seed uint64) Schedule {
 	switch seed % 13 {
 	case 0:
 		g.addRenames()
-	case 11, 12:
+	case 11:
 		g.addReplica()
+	case 12:
+		g.addReplica(Setting{Derived, 1})
 	}
 	if seed%17 >= 13 {
 		g.addSlowErrors()

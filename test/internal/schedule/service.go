@@ -59,6 +59,7 @@ const (
 	Stacked      // it forms a stack with its migration, which is deployed and rolled back as a whole
 	Preset       // it has the preset production
 	Compose      // it has the mark of satl compose
+	Derived      // it is given no replica ID for its Unnamed volume, as by `service create`
 
 	// These are for the job.
 	Every    // minutes between its runs
@@ -155,7 +156,7 @@ var fieldNames = []string{
 	Parallelism: "parallelism", OnFailure: "on-failure", Canaries: "canaries", Standby: "standby", PromoteAfter: "promote-after",
 	RequiresDB: "requires-db", AfterDB: "after-db", ReplaceParallelism: "replace-parallelism", DrainTime: "drain-time",
 	FailOpen: "fail-open", Eject: "eject", KeepConnections: "keep-connections", Rebalance: "rebalance", Note: "note", Stacked: "stacked",
-	Unnamed: "unnamed", Preset: "preset", Compose: "compose", AppHealth: "app-health", LongRequests: "long-requests", Every: "every", Timeout: "timeout", AfterWeb: "after-web",
+	Unnamed: "unnamed", Preset: "preset", Compose: "compose", Derived: "derived", AppHealth: "app-health", LongRequests: "long-requests", Every: "every", Timeout: "timeout", AfterWeb: "after-web",
 }
 
 var valueNames = [fields][]string{

@@ -30,7 +30,7 @@ func (p *Plan) identifyReplicas(ctx context.Context, renew func(service string) 
 			return err
 		}
 		s.renewed = renew != nil && renew(s.Key()) && traits.OfRequest(&s.declared).Lifetime != traits.JobMode
-		if s.renewed && replica.In(s.declared.Labels) != "" {
+		if s.renewed {
 			s.declared.Labels = replica.NewID().Put(s.declared.Labels)
 		}
 	}

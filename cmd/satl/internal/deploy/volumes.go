@@ -53,12 +53,12 @@ func (r Removed) ownsUnnamed(v satl.Volume) bool {
 
 func isUnnamedOf(s swarm.Service, v satl.Volume) bool {
 	id := replica.ClaimIn(v.Labels).Replica
-	return id != "" && replica.In(s.Spec.Labels) == id.First()
+	return id != "" && replica.OfService(s.ID, s.Spec.Labels) == id.First()
 }
 
 // WarnOfLeftData names the unnamed volumes in which removed services have left data. Their next deploy gets new ones.
 func (d Daemon) WarnOfLeftData(ctx context.Context, removed []swarm.Service) {
-	if !slices.ContainsFunc(removed, func(s swarm.Service) bool { return replica.In(s.Spec.Labels) != "" }) {
+	if len(removed) == 0 {
 		return
 	}
 	var volumes []satl.Volume

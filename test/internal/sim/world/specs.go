@@ -121,6 +121,9 @@ func (s *service) read(stored *api.Service) {
 	if err != nil {
 		s.w.broken(sim.Runs, "spec of %s: %v", s.name, err)
 	}
+	if spec.Has(schedule.Derived) {
+		s.replica.id = cmp.Or(s.replica.id, replica.Derived(stored.ID))
+	}
 	s.readSuspension(stored, spec)
 	s.stopped = stored.Spec.GetGlobal() != nil && facts.Stopped(&stored.Spec)
 	s.cancelled = s.cancelled || s.stopped || replicas == 0 && !spec.Has(schedule.Global)
@@ -193,7 +196,7 @@ func (s *service) readOrders(tx store.ReadTx) {
 
 func (p *process) read(tx store.ReadTx) {
 	if t := storepeek.Task(tx, p.taskID); t != nil {
-		p.planned, p.adopted = swarmspec.Time(t.Meta.CreatedAt), replica.Of(t).IsFirst() && string(replica.Of(t)) != p.hostname
+		p.planned, p.adopted = swarmspec.Time(t.Meta.CreatedAt), replica.Of(t).NamesHost() && string(replica.Of(t)) != p.hostname
 		if p.demands == "" {
 			spec := orchestrator.SpecOf(t)
 			p.demands = spec.Resources.String() + spec.Placement.String()
