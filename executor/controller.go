@@ -336,7 +336,11 @@ func (c *controller) halt(ctx context.Context, kill bool) error {
 		if err := c.executor.supervisor.halt(ctx, ctr, kill); err != nil {
 			return err
 		}
-		return c.executor.volumes.compareBaseline(ctx, ctr)
+		if err := c.executor.volumes.compareBaseline(ctx, ctr); err != nil {
+			return err
+		}
+		c.executor.supervisor.remover.dropPristine(ctx, ctr)
+		return nil
 	}
 	return interrupted(ctx, c.executor.volumes.watching(ctx, ctr, halt))
 }

@@ -156,6 +156,32 @@ func TestOnlyAnUnchangedVolumeGetsTheNextImagesFiles(t *testing.T) {
 	}
 }
 
+func TestStopRemovesOnlyAnUnchangedVolume(t *testing.T) {
+	for writes, want := range map[bool]int{false: 0, true: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBench(t, withLeader, withImageFiles)
+			defer b.close()
+			task := dataTask("task1")
+			task.Annotations.Labels = replica.Derived("web").Put(nil)
+			a := startAgent(t, b, task)
+			defer a.stop()
+			synctest.Wait()
+			dir := a.give(t, b, task)
+			a.after(t, 2*time.Second, api.TaskStateRunning)
+			if writes {
+				writeData(t, filepath.Join(dir, "dump"), "rows")
+			}
+			task.DesiredState = api.TaskStateShutdown
+			if err := errors.Join(a.c.Update(t.Context(), task), a.c.Shutdown(t.Context())); err != nil {
+				t.Fatal(err)
+			}
+			if left := len(b.volumes.List()); left != want {
+				t.Errorf("after a write (%t), %d volumes are left", writes, left)
+			}
+		})
+	}
+}
+
 func writeData(t *testing.T, path, content string) {
 	t.Helper()
 	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {

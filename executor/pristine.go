@@ -9,12 +9,17 @@ import (
 	"slices"
 	"strings"
 
+	cerrdefs "github.com/containerd/errdefs"
+	"github.com/moby/swarmkit/v2/api"
+
 	"satld/internal/host/fstree"
 	"satld/internal/model/replica"
+	"satld/volume"
 )
 
 // An unnamed volume that no task has changed has only the files of an image. This file replaces these with the files of
-// the next task's image, so that an update of code below a VOLUME takes effect.
+// the next task's image, so that an update of code below a VOLUME takes effect. If no next task is on the node, it removes the
+// volume, so that the replica can move.
 
 // notePristine records the state of a replica's unchanged volumes before the first start. It is called before and
 // after the runtime has created mount points in them, because a jail's are removed with it.
@@ -28,7 +33,7 @@ func (v *containerVolumes) notePristine(ctx context.Context, c *Container) error
 	}
 	mounts := slices.Clone(rec.Mounts)
 	for i, m := range mounts {
-		if !m.Anonymous && len(m.Pristine) == 0 {
+		if !isKeepable(rec, m) && len(m.Pristine) == 0 {
 			continue
 		}
 		if err := mounts[i].NotePristine(ctx); err != nil {
@@ -70,7 +75,7 @@ func (v *containerVolumes) renew(ctx context.Context, m MountPoint, image *image
 		if err != nil {
 			return nil, err
 		}
-		m.Pristine = strings.Fields(vol.Labels[replica.LabelPristine])
+		m = withPristineOf(vol, m)
 	}
 	if len(m.Pristine) == 0 {
 		return nil, nil
@@ -95,6 +100,74 @@ func (v *containerVolumes) renew(ctx context.Context, m MountPoint, image *image
 	m.Pristine = nil
 	err := m.NotePristine(ctx)
 	return m.Pristine, err
+}
+
+// dropPristine removes the unchanged volumes of a task that has been stopped, unless another container needs them. The
+// replica's next task creates them again, on any node.
+func (r *remover) dropPristine(ctx context.Context, c *Container) {
+	rec := c.record()
+	for _, m := range rec.Mounts {
+		if !m.Kept() {
+			continue
+		}
+		// A conflict means that a successor, an export or a move has just begun to use it.
+		if err := r.dropIfPristine(ctx, m); err != nil && !cerrdefs.IsConflict(err) && !cerrdefs.IsNotFound(err) {
+			r.log.with(rec).Warn("cannot remove unchanged volume: it keeps its replica on this node", "volume", m.Name, "err", err)
+		}
+	}
+}
+
+func (r *remover) dropIfPristine(ctx context.Context, m MountPoint) error {
+	store := r.volumes.store
+	vol, err := store.Get(m.Name)
+	if err != nil {
+		return err
+	}
+	m = withPristineOf(vol, m)
+	users, allEnded := r.registry.endedTasks(vol.Users)
+	if !allEnded || len(m.Pristine) == 0 || !m.IsPristine(ctx) {
+		return nil
+	}
+	if snapshots, err := store.Snapshots(m.Name); len(snapshots) > 0 || err != nil {
+		return err // they may have files that were deleted since
+	}
+	for _, user := range users { // their containers stay for their output
+		run := user.runtimeID()
+		err := r.ifStopped(ctx, user, run, func() error {
+			if err := r.runtime.Delete(ctx, run); err != nil {
+				return err
+			}
+			return r.volumes.unmount(ctx, user.record())
+		})
+		if err != nil {
+			return err
+		}
+		store.Release(m.Name, user.id)
+	}
+	return store.Remove(ctx, m.Name)
+}
+
+// withPristineOf adds the pristine states that earlier tasks have recorded on a volume to its mount.
+func withPristineOf(vol volume.Volume, m MountPoint) MountPoint {
+	m.Pristine = slices.Concat(m.Pristine, strings.Fields(vol.Labels[replica.LabelPristine]))
+	return m
+}
+
+// endedTasks returns the containers with some IDs, if they all belong to tasks that never run again.
+func (reg *registry) endedTasks(ids []string) (containers []*Container, all bool) {
+	for _, id := range ids {
+		c, ok := reg.byID(id)
+		if !ok {
+			return nil, false
+		}
+		rec, t := c.record(), c.assignment()
+		ended := rec.Discarded || t != nil && t.DesiredState > api.TaskStateCompleted
+		if !ended || rec.State.Live() || rec.Held || c.starting.Load() {
+			return nil, false
+		}
+		containers = append(containers, c)
+	}
+	return containers, true
 }
 
 func emptyDir(dir string) error {

@@ -160,6 +160,11 @@ func (v *containerVolumes) createVolumes(ctx context.Context, rec Record, image 
 			mounts = slices.Clone(rec.Mounts)
 		}
 		mounts[i].Source, mounts[i].Unfilled = vol.Path, false
+		if isNew && m.Kept() { // see dropPristine
+			if err := mounts[i].NotePristine(ctx); err != nil {
+				return nil, created, err
+			}
+		}
 	}
 	return mounts, created, nil
 }
