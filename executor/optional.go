@@ -10,7 +10,9 @@ import (
 
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
+	"satld/image"
 	"satld/internal/host/cpuwait"
+	"satld/internal/host/fstree"
 	"satld/internal/host/oom"
 	"satld/internal/host/sockets"
 	"satld/internal/model/condition"
@@ -95,6 +97,9 @@ type (
 	addressBook interface {
 		ServiceAt(addr netip.Addr) (name string, used bool)
 	}
+	layeredImages interface {
+		Layers(ref string) (fstree.Stack, error)
+	}
 	volumeLister interface{ List() []volume.Volume }
 	spaceMeter   interface {
 		Measure(ctx context.Context, name string) diskspace.Disk
@@ -114,6 +119,7 @@ var (
 	_ serverLister  = (*network.Manager)(nil)
 	_ addressKeeper = (*network.Manager)(nil)
 	_ reconsiderer  = (*healthcheck.Monitor)(nil)
+	_ layeredImages = (*image.Store)(nil)
 	_ volumeLister  = (*volume.Store)(nil)
 	_ spaceMeter    = (*volume.Store)(nil)
 	_ pauseGuard    = (*jail.Manager)(nil)
@@ -167,6 +173,7 @@ func (absent) Servers(context.Context, string, bool) ([]sockets.Server, error) {
 
 func (absent) ResumeIfAbandoned(context.Context, string) (func(), error) { return func() {}, nil }
 
+func (absent) Layers(string) (fstree.Stack, error)               { return nil, nil }
 func (absent) Kept(string, network.Owner) netip.Addr             { return netip.Addr{} }
 func (absent) JailRemains(context.Context, string) (bool, error) { return false, nil }
 func (absent) FileLimitReached(context.Context, string) uint64   { return 0 }

@@ -104,6 +104,9 @@ func (s *supervisor) checkStart(ctx context.Context, c *Container, files []jail.
 		if m.Type != mount.TypeVolume {
 			continue
 		}
+		if err := s.checkNewFiles(ctx, rec, m); err != nil {
+			return err
+		}
 		source, release, err := s.volumes.peek(ctx, c.id, m)
 		if err != nil {
 			return err

@@ -13,7 +13,9 @@ import (
 	"satld/internal/host/fstree"
 	"satld/internal/host/mounttable"
 	"satld/internal/host/program"
+	"satld/internal/model/facts"
 	"satld/internal/model/remedy"
+	"satld/internal/model/traits"
 	"satld/internal/util/escape"
 )
 
@@ -32,17 +34,18 @@ func (k *Checker) HiddenFileWarnings(next *api.ServiceSpec, current *api.Service
 	workDir := path.Join("/", cmp.Or(c.Dir, config.WorkingDir))
 	newFiles, newErr := images.Layers(c.Image)
 	oldFiles, oldErr := images.Layers(before.Image)
-	if newErr != nil || oldErr != nil || workDir == "/" {
+	if newErr != nil || oldErr != nil {
 		return nil
 	}
+	warnings = k.hiddenByUnnamed(next, current, newFiles, oldFiles)
 	for _, m := range c.Mounts {
 		target := path.Clean(m.Target)
-		hasCode := mounttable.IsBelow(workDir, target) || mounttable.IsBelow(target, workDir)
+		hasCode := workDir != "/" && (mounttable.IsBelow(workDir, target) || mounttable.IsBelow(target, workDir))
 		wasMounted := slices.ContainsFunc(before.Mounts, func(old api.Mount) bool { return old.Source == m.Source })
 		if !isFilledVolume(m) || !hasCode || !wasMounted {
 			continue
 		}
-		file, err := newFileIn(target, newFiles, oldFiles)
+		file, err := program.FirstNewIn(target, newFiles, oldFiles)
 		if err != nil {
 			warnings = append(warnings, fmt.Sprintf("WARNING: service %s: cannot check whether volume %s hides new files of its image: %v", next.Annotations.Name, m.Source, err))
 		} else if file != "" {
@@ -52,18 +55,31 @@ func (k *Checker) HiddenFileWarnings(next *api.ServiceSpec, current *api.Service
 	return escape.Lines(warnings)
 }
 
+// hiddenByUnnamed is HiddenFileWarnings for the unnamed volumes of a Compose service. Only their nodes know whether they have
+// been written to. Outside a project, these refuse the update instead.
+func (k *Checker) hiddenByUnnamed(next *api.ServiceSpec, current *api.Service, newFiles, oldFiles fstree.Stack) (warnings []string) {
+	if !facts.OfCompose(next.Annotations.Labels) {
+		return nil
+	}
+	for _, data := range traits.Describe(traits.FromStore(k.identified(next, current)), k.seenBefore(next, current)).Data {
+		if data.Kind != traits.Unnamed {
+			continue
+		}
+		file, err := program.FirstNewIn(data.Mount.Target, newFiles, oldFiles)
+		if err != nil {
+			warnings = append(warnings, fmt.Sprintf("WARNING: service %s: cannot check whether %s hides new files of its image: %v", next.Annotations.Name, data, err))
+		} else if file != "" {
+			warnings = append(warnings, fmt.Sprintf("WARNING: if service %s has written to %s, it does not get the new %s of its image. "+
+				"To start with the image's files and without the written ones, deploy with --renew-anon-volumes", next.Annotations.Name, data, file))
+		}
+	}
+	return warnings
+}
+
 // isFilledVolume reports whether a mount is a named volume that got its first files from an image.
 func isFilledVolume(m api.Mount) bool {
 	noCopy := m.VolumeOptions != nil && m.VolumeOptions.NoCopy
 	return m.Type == api.MountTypeVolume && m.Source != "" && !isTemplate(m.Source) && !noCopy
-}
-
-// newFileIn returns a file in a directory that an image has added or changed, or "".
-func newFileIn(dir string, files, old fstree.Stack) (string, error) {
-	if resolved, err := program.FollowLinks(dir, files.Lstat); err == nil { // else the image lacks the directory
-		dir = resolved
-	}
-	return files.FirstNew(old, dir)
 }
 
 func hiddenFileWarning(spec *api.ServiceSpec, m api.Mount, file string) string {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/go-units"
 	"github.com/moby/swarmkit/v2/api"
 
@@ -18,6 +19,7 @@ import (
 	"satld/healthcheck/probe"
 	"satld/internal/host/program"
 	"satld/internal/model/condition"
+	"satld/internal/model/reason"
 	"satld/internal/model/remedy"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
@@ -188,6 +190,10 @@ func (in Input) failure(t *api.Task) *satl.Problem {
 	in.blameImage(p, status)
 	if m, found := in.createdSource(matching([]string{status}, notAFile)); found {
 		p.Advice = checkSource(m)
+	}
+	if reason.HiddenFile.In(status) {
+		p.Advice = "If the service needs that data, mount a named volume only at the data's own directory. " +
+			"Otherwise give each task a new volume, with start-first" + in.how(remedy.UpdateOrder.To(swarm.UpdateOrderStartFirst))
 	}
 	return in.about(t, p)
 }

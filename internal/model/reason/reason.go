@@ -34,6 +34,7 @@ const (
 	ContainerStopped                 // a task waits for a start, because a client has stopped its container
 	OtherDigest                      // a node cannot get a pinned image, but has another one under its name
 	Withdrawn                        // a task runs, but gets no traffic; why follows
+	HiddenFile                       // a kept volume would hide a file of a task's image; its path follows
 
 	// Of SwarmKit.
 
@@ -72,6 +73,7 @@ var table = [...]struct {
 	ContainerStopped:   {"withdrawn: its container was stopped", strings.HasPrefix},
 	OtherDigest:        {"the digest differs: ", strings.Contains},
 	Withdrawn:          {"withdrawn: ", strings.HasPrefix},
+	HiddenFile:         {" has data, and would hide the image's new ", strings.Contains},
 
 	SequenceConflict:    {"update out of sequence", strings.Contains},
 	FingerprintMismatch: {"remote CA does not match fingerprint", strings.Contains},

@@ -43,6 +43,7 @@ func TestMessages(t *testing.T) {
 		"update waits for job migrate: its run has not completed":                    {JobAwaited},
 		"update paused due to job migrate: it does not exist":                        {JobFailed},
 		"withdrawn: its container was stopped":                                       {ContainerStopped, Withdrawn},
+		"the unnamed volume at /a has data, and would hide the image's new /a/b":     {HiddenFile},
 		"pf drops connections to 8080/tcp":                                           {PortsBlocked},
 		"no such image; the digest differs: on this node, web:1 is image sha256:00":  {OtherDigest},
 		"no matching manifest for linux/amd64 in the manifest list entries of web:1": {NoMatchingManifest},

@@ -81,17 +81,18 @@ func TestReplicaKeepsItsData(t *testing.T) {
 	}
 }
 
-// A stack's tasks lack the ID of a replica, as those of release 0.5.0 do.
+// With start-first, a stack's tasks lack the ID of a replica, as those of release 0.5.0 do.
 func TestRunningProjectKeepsItsData(t *testing.T) {
 	s := newShop(t)
-	const project = `services: {db: {image: "app:1", command: [sleep, "1000"], stop_signal: SIGKILL, deploy: *quick, volumes: [/data]}}`
-	s.write(project)
+	const project = `services: {db: {image: "app:1", command: [sleep, "1000"], stop_signal: SIGKILL, volumes: [/data], deploy: {<<: *quick, update_config: {order: %s, monitor: 100ms}}}}`
+	s.write(fmt.Sprintf(project, "start-first"))
 	s.ExpectSatl(0, "each new task loses the files in /data", "stack deploy --detach=false --resolve-image never -c "+s.dir+"/compose.yaml shop")
 	s.exec("db", writeRows)
 	s.crash("db")
 	s.expect("db", "ls /data; "+writeRows, "")
 
 	before, _ := s.task("db")
+	s.write(fmt.Sprintf(project, "stop-first"))
 	s.run("up --resolve-image never", "")
 	s.awaitStatus("db", "unnamed volume at /data")
 	if after, _ := s.task("db"); after != before {
@@ -155,7 +156,7 @@ func TestUnchangedVolumeFollowsTheImage(t *testing.T) {
 	}
 	s.exec("web", "echo rows >/assets/upload")
 	harness.WriteFile(t, s.dir+"/version", "3")
-	s.run("up --build", "")
+	s.run("up --build", "it does not get the new /assets/version of its image")
 	s.expect("web", "cat /assets/version /assets/upload", "2rows")
 	if n := s.unnamed(); n != 1 {
 		t.Errorf("%d volumes are kept", n)
