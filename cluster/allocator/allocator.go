@@ -173,7 +173,8 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 		if s == nil || len(t.Networks) == 0 {
 			return false
 		}
-		return mayBeTied(t) && keepsAddresses(&s.Spec, traits.OfService(&s.Spec, placer.dirs.labelled(t)), v.claimants[s.ID])
+		mayKeep := mayBeTied(t) || v.claimants[s.ID].KeepsAddresses // most tasks need no description
+		return mayKeep && keepsAddresses(&s.Spec, traits.OfService(&s.Spec, placer.dirs.labelled(t)), v.claimants[s.ID])
 	}
 	for _, t := range v.tasks {
 		if t.Status.State != api.TaskStateNew {
@@ -230,7 +231,8 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 				t.Endpoint = endpoint.Copy()
 			}
 		}
-		if len(t.Networks) == 0 {
+		firstTry := len(t.Networks) == 0 // or else the scheduler may have returned it
+		if firstTry {
 			t.Networks = attachments(t, s, networks)
 		}
 		if wait := placer.takeFixed(t, cmp.Or(t.NodeID, at.nodeID), overlays.pools); wait != "" {
@@ -241,7 +243,11 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 			continue
 		}
 		if inherits(t) {
-			inheritAddresses(t, at.nodeID, overlays.pools)
+			nodeID := at.nodeID
+			if nodeID == "" && firstTry && !traits.OfTask(t).Pinned() {
+				nodeID = anyNode
+			}
+			inheritAddresses(t, nodeID, overlays.pools)
 		}
 		if full := takeAddresses(t, overlays.pools); full != "" {
 			if why := reason.NoAddressLeft.String() + full; t.Status.Err != why {

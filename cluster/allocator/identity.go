@@ -9,6 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/facts"
 	"satld/internal/model/traits"
 	"satld/network"
 	"satld/swarmspec"
@@ -36,10 +37,10 @@ func setIdentity(service *network.Service, spec *api.ServiceSpec) {
 // keepsAddresses reports whether each replica passes its addresses on to its next task, because peers may know it by
 // them.
 func keepsAddresses(spec *api.ServiceSpec, d traits.Description, service network.Service) bool {
-	if d.Lifetime.IsJob() || !d.Pinned() || !d.Stores() {
-		return false
-	}
-	if !d.Single && !d.Members {
+	database := d.Pinned() && d.Stores() && (d.Single || d.Members)
+	// In Docker Compose, a container that is restarted or recreated in practice gets its address back.
+	likeContainer := d.Single && facts.OfCompose(spec.Annotations.Labels)
+	if d.Lifetime.IsJob() || !database && !likeContainer {
 		return false
 	}
 	rollbackOverlaps := spec.Rollback != nil && spec.Rollback.Order == api.UpdateConfig_START_FIRST && !d.MustStopFirst()
@@ -51,7 +52,12 @@ func keepsAddresses(spec *api.ServiceSpec, d traits.Description, service network
 	return !othersStandIn
 }
 
-// inheritAddresses gives a task the addresses that its slot had last. nodeID has its data, or is "" if that is lost.
+// anyNode stands for the node of a task that the scheduler has yet to place. If it chooses another node than that of
+// a task with the same address, it returns the task to the allocator without that address.
+const anyNode = "*"
+
+// inheritAddresses gives a task the addresses that its slot had last. nodeID is anyNode, or has the task's data. With
+// "", the task gets only addresses that no other task has.
 func inheritAddresses(t *api.Task, nodeID string, pools map[string]*addressPool) {
 	for _, at := range t.Networks {
 		pool := pools[at.Network.ID]
@@ -72,7 +78,8 @@ func (a *addressPool) inherit(t *api.Task, nodeID string) (netip.Prefix, bool) {
 		if neverStarts(o) {
 			return false
 		}
-		return nodeID == "" || volumeNode(o) != nodeID || !takeTurns(o, t)
+		sameNode := nodeID == anyNode || nodeID != "" && volumeNode(o) == nodeID
+		return !sameNode || !takeTurns(o, t)
 	})
 	if !addr.IsValid() || a.reserved[addr] || reclaimed || mayOverlap {
 		return netip.Prefix{}, false

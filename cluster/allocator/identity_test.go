@@ -51,10 +51,17 @@ func database() *api.Service {
 
 func TestWhichReplicasKeepAddresses(t *testing.T) {
 	startFirst := &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST}
+	ofCompose := func(s *api.ServiceSpec) {
+		s.Task.GetContainer().Mounts = nil
+		facts.MarkCompose(s.Annotations.Labels)
+	}
 	for name, c := range map[string]struct {
 		change func(*api.ServiceSpec)
 		keeps  bool
 	}{
+		"Compose, no data":      {ofCompose, true},
+		"Compose, two replicas": {func(s *api.ServiceSpec) { ofCompose(s); s.GetReplicated().Replicas = 2 }, false},
+		"Compose, start-first":  {func(s *api.ServiceSpec) { ofCompose(s); s.Update = startFirst }, false},
 		"one replica with data": {func(*api.ServiceSpec) {}, true},
 		"members": {func(s *api.ServiceSpec) {
 			s.GetReplicated().Replicas, s.Task.Placement = 3, &api.Placement{MaxReplicas: 1}
@@ -136,6 +143,48 @@ func TestSuccessorInheritsAddress(t *testing.T) {
 			if got, ok := pool.inherit(next.Copy(), c.node); ok != c.inherits || ok && got != last {
 				t.Errorf("%s, %s: %s, %t", name, cause, got, ok)
 			}
+		}
+	}
+}
+
+func TestSuccessorWithoutDataInheritsAddress(t *testing.T) {
+	const last = "10.1.1.7/24"
+	for name, c := range map[string]struct {
+		old               api.TaskState
+		desired           api.TaskState // of the successor
+		returned, compose bool
+		inherits          bool
+	}{
+		"an update":                     {old: api.TaskStateRunning, desired: api.TaskStateReady, compose: true, inherits: true},
+		"a crash":                       {old: api.TaskStateFailed, desired: api.TaskStateReady, compose: true, inherits: true},
+		"both run":                      {old: api.TaskStateRunning, desired: api.TaskStateRunning, compose: true},
+		"the scheduler has returned it": {old: api.TaskStateRunning, desired: api.TaskStateReady, compose: true, returned: true},
+		"a plain service":               {old: api.TaskStateFailed, desired: api.TaskStateReady},
+	} {
+		n, s := overlay("net", "10.1.1.0/24"), database()
+		s.Spec.Task.GetContainer().Mounts, s.Spec.Task.Networks = nil, []*api.NetworkAttachmentConfig{{Target: n.ID}}
+		if c.compose {
+			facts.MarkCompose(s.Spec.Annotations.Labels)
+		}
+		old := &api.Task{
+			ID: "old", ServiceID: s.ID, Slot: 1, NodeID: "n1", Spec: s.Spec.Task, DesiredState: api.TaskStateRunning, Status: api.TaskStatus{State: c.old},
+			Networks: []*api.NetworkAttachment{{Network: n, Addresses: []string{last}}},
+		}
+		next := &api.Task{ID: "next", ServiceID: s.ID, Slot: 1, Spec: s.Spec.Task, DesiredState: c.desired}
+		if c.returned {
+			next.Networks = []*api.NetworkAttachment{{Network: n}}
+		}
+		services, networks := []*api.Service{s}, []*api.Network{n}
+		claims := network.Claims{netip.MustParsePrefix(last).Addr(): {NetworkID: n.ID, Owner: network.Owner{ServiceID: s.ID, Slot: "1"}}}
+		plan := planAllocation(allocView{
+			services: services, networks: networks, tasks: []*api.Task{next}, bystanders: []*api.Task{old},
+			claims: overlayClaims{n.ID: claims}, claimants: claimServices(services, networks, nil),
+		}, time.Unix(1e9, 0))
+		if plan.err != nil || len(plan.tasks) != 1 || len(plan.tasks[0].Networks[0].Addresses) != 1 {
+			t.Fatalf("%s: %v, %v", name, plan.tasks, plan.err)
+		}
+		if got := plan.tasks[0].Networks[0].Addresses[0]; (got == last) != c.inherits {
+			t.Errorf("%s: it gets %s", name, got)
 		}
 	}
 }

@@ -54,6 +54,7 @@ type candidate struct {
 	stranded        int    // nodes that would reach no task of the service, see chooser.strand
 	zones           []*int // for each spread preference, the service's tasks on nodes with the same labels
 	failures        int
+	readdressed     int // 1 if the task would lose its addresses there, see chooser.keepAddresses
 	replicas, tasks int // of the service, and of all services
 	outgoing        int // the service's tasks that have a successor; replicas and zones leave them out
 }
@@ -65,6 +66,7 @@ func (a *candidate) compare(b *candidate) int {
 		cmp.Compare(a.stranded, b.stranded),
 		slices.CompareFunc(a.zones, b.zones, func(x, y *int) int { return *x - *y }),
 		max(a.failures, manyFailures-1)-max(b.failures, manyFailures-1),
+		a.readdressed-b.readdressed,
 		a.replicas-b.replicas,
 		a.outgoing-b.outgoing, // they may hold a port or device of the host
 		a.tasks-b.tasks,
@@ -113,6 +115,7 @@ func (c *chooser) choose(t *api.Task, inPlace bool) (nodeID string, why refusal)
 	}
 	for len(c.candidates) > 0 {
 		c.strand(t)
+		c.keepAddresses(t)
 		best := slices.MinFunc(c.candidates, (*candidate).compare)
 		if c.fits(best.node) {
 			best.replicas++

@@ -144,6 +144,8 @@ func place(t *api.Task, c *chooser) {
 	switch {
 	case node != "" && t.NodeID != "":
 		t.Status = api.TaskStatus{State: api.TaskStateAssigned, Message: "scheduler confirmed task can run on preassigned node"}
+	case node != "" && losesAddresses(c.lenders(t), node):
+		returnToAllocator(t, c.lenders(t))
 	case node != "":
 		t.NodeID, t.Status = node, api.TaskStatus{State: api.TaskStateAssigned, Message: "scheduler assigned task to node"}
 	case t.NodeID != "":
