@@ -24,7 +24,7 @@ const LabelProxyProtocol = "satl.publish.proxy_protocol"
 // ServiceNames returns a service as a backend that has only names, in the networks that
 // its tasks get, except the ingress network. get finds a network by its ID.
 func ServiceNames(s *api.Service, get func(id string) *api.Network) traffic.Backend {
-	b := traffic.Backend{ServiceID: s.ID, ServiceName: s.Spec.Annotations.Name}
+	b := traffic.Backend{ServiceID: s.ID, ServiceName: s.Spec.Annotations.Name, BypassesVirtualIP: BypassesVirtualIP(&s.Spec)}
 	if ResolvesToReplica(&s.Spec) {
 		b = b.WithReplicaName()
 	}

@@ -9,19 +9,33 @@ import (
 	"satld/internal/model/traits"
 )
 
-// ResolvesToReplica reports whether a service's name has the address of its one replica in place of the virtual IP.
+// BypassesVirtualIP reports whether a service's name has the address of its one replica in place of the virtual IP.
 //
 // A virtual IP hides the addresses of clients, and gives the server a second address. Both break databases that
-// replicate between services. A single replica with data can do without: it has no other task to balance or to
-// overlap with, and a client that has resolved it once follows its address to the next task.
-func ResolvesToReplica(spec *api.ServiceSpec) bool {
-	if !facts.Filled(spec.Annotations.Labels).Has(facts.NameVIP) {
+// replicate between services. A single replica can do without: it has no other task to balance with, and a client that
+// has resolved it once follows its address to the next task.
+func BypassesVirtualIP(spec *api.ServiceSpec) bool {
+	labels := spec.Annotations.Labels
+	if !facts.Filled(labels).Has(facts.NameVIP) {
 		return false // the user has chosen what the name resolves to
+	}
+	if labels[traits.LabelCanaries] != "" {
+		return false // the user wants two tasks to share the clients
 	}
 	d := traits.OfService(spec)
 	if d.Members {
 		return false // once it is scaled up, no other member answers at the address of the first
 	}
+	return d.Single && !d.Lifetime.IsJob()
+}
+
+// ResolvesToReplica reports whether a name that bypasses the virtual IP also has a task that has yet to pass its probe.
+// A database may need its peers to pass, and no other task could take its clients.
+func ResolvesToReplica(spec *api.ServiceSpec) bool {
+	if !BypassesVirtualIP(spec) {
+		return false
+	}
+	d := traits.OfService(spec)
 	_, hasData := d.Written()
-	return hasData && d.Single && d.Order == traits.StopFirst && !d.Lifetime.IsJob()
+	return hasData && d.Order == traits.StopFirst
 }

@@ -8,24 +8,26 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/facts"
+	"satld/internal/model/traits"
 )
 
 func TestWhichNamesResolveToTheReplica(t *testing.T) {
 	mount := func(s *api.ServiceSpec) *api.Mount { return &s.Task.GetContainer().Mounts[0] }
 	for title, c := range map[string]struct {
-		change func(*api.ServiceSpec)
-		want   bool
+		change                func(*api.ServiceSpec)
+		bypasses, beforeProbe bool
 	}{
-		"a volume":            {func(*api.ServiceSpec) {}, true},
-		"a directory":         {func(s *api.ServiceSpec) { *mount(s) = api.Mount{Type: api.MountTypeBind, Source: "/srv/db"} }, true},
-		"scaled to zero":      {func(s *api.ServiceSpec) { s.GetReplicated().Replicas = 0 }, true},
-		"two replicas":        {func(s *api.ServiceSpec) { s.GetReplicated().Replicas = 2 }, false},
-		"global":              {func(s *api.ServiceSpec) { s.Mode = &api.ServiceSpec_Global{Global: &api.GlobalService{}} }, false},
-		"no data":             {func(s *api.ServiceSpec) { s.Task.GetContainer().Mounts = nil }, false},
-		"a read-only volume":  {func(s *api.ServiceSpec) { mount(s).ReadOnly = true }, false},
-		"the first member":    {func(s *api.ServiceSpec) { mount(s).Source = "data{{.Task.Slot}}" }, false},
-		"start-first":         {func(s *api.ServiceSpec) { s.Update = &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST} }, false},
-		"a chosen virtual IP": {func(s *api.ServiceSpec) { s.Annotations.Labels[facts.LabelFilled] = "eject" }, false},
+		"a volume":            {func(*api.ServiceSpec) {}, true, true},
+		"a directory":         {func(s *api.ServiceSpec) { *mount(s) = api.Mount{Type: api.MountTypeBind, Source: "/srv/db"} }, true, true},
+		"scaled to zero":      {func(s *api.ServiceSpec) { s.GetReplicated().Replicas = 0 }, true, true},
+		"two replicas":        {func(s *api.ServiceSpec) { s.GetReplicated().Replicas = 2 }, false, false},
+		"global":              {func(s *api.ServiceSpec) { s.Mode = &api.ServiceSpec_Global{Global: &api.GlobalService{}} }, false, false},
+		"no data":             {func(s *api.ServiceSpec) { s.Task.GetContainer().Mounts = nil }, true, false},
+		"a read-only volume":  {func(s *api.ServiceSpec) { mount(s).ReadOnly = true }, true, false},
+		"the first member":    {func(s *api.ServiceSpec) { mount(s).Source = "data{{.Task.Slot}}" }, false, false},
+		"start-first":         {func(s *api.ServiceSpec) { s.Update = &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST} }, true, false},
+		"canaries":            {func(s *api.ServiceSpec) { s.Annotations.Labels[traits.LabelCanaries] = "1" }, false, false},
+		"a chosen virtual IP": {func(s *api.ServiceSpec) { s.Annotations.Labels[facts.LabelFilled] = "eject" }, false, false},
 	} {
 		for _, image := range []string{"shop", "redis", "nginx"} {
 			container := &api.ContainerSpec{Image: image, Mounts: []api.Mount{{Type: api.MountTypeVolume, Source: "data"}}}
@@ -35,8 +37,8 @@ func TestWhichNamesResolveToTheReplica(t *testing.T) {
 				Task:        api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: container}},
 			}}
 			c.change(&s.Spec)
-			if got := ServiceNames(s, nil).ResolvesToReplica; got != c.want {
-				t.Errorf("%s, image %s: %t", title, image, got)
+			if got := ServiceNames(s, nil); got.BypassesVirtualIP != c.bypasses || got.ResolvesToReplica != c.beforeProbe {
+				t.Errorf("%s, image %s: %t, %t", title, image, got.BypassesVirtualIP, got.ResolvesToReplica)
 			}
 		}
 	}

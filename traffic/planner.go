@@ -95,7 +95,8 @@ func (p *planner) setClaims(now *claimView) {
 	edit(old.claims, now.claims, -1)
 	edit(now.claims, old.claims, 1)
 	for id := range p.claimed {
-		if replaceable(old.services, id) != replaceable(now.services, id) || old.services[id].BySlot != now.services[id].BySlot {
+		was, is := old.services[id], now.services[id]
+		if replaceable(old.services, id) != replaceable(now.services, id) || was.BySlot != is.BySlot || was.Named != is.Named {
 			p.groups[id] = true
 		}
 	}

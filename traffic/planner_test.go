@@ -22,6 +22,7 @@ import (
 
 // fakeAddresses implements Addresses.
 type fakeAddresses struct {
+	vip      netip.Addr
 	claims   network.Claims
 	services map[string]network.Service
 	taken    []netip.Addr
@@ -32,7 +33,7 @@ func (f *fakeAddresses) Claims() (network.Claims, map[string]network.Service) {
 	f.reads++
 	return f.claims, f.services
 }
-func (f *fakeAddresses) NamedVIP(string, string) netip.Addr { return netip.Addr{} }
+func (f *fakeAddresses) NamedVIP(string, string) netip.Addr { return f.vip }
 func (f *fakeAddresses) Used([]netip.Addr)                  {}
 func (f *fakeAddresses) Take(_ context.Context, taken, _ []netip.Addr) error {
 	f.taken = taken

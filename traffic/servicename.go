@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"satld/internal/model/condition"
 	"satld/network"
 )
 
@@ -43,10 +44,15 @@ func (t *Table) stableAddrs(m *matches, to target) []netip.Addr {
 	if m.fromService(to.record) {
 		return nil // replicas pass each other's addresses on, and a virtual IP hides them
 	}
-	if t.resolvesToReplica(to) {
-		if addrs := t.replicaAddrs(m, to); addrs != nil {
-			return addrs
-		}
+	var addrs []netip.Addr
+	switch service := t.serviceOf(to); {
+	case service.hasReplicaName():
+		addrs = t.replicaAddrs(m.tasksOf(to), to)
+	case service.BypassesVirtualIP:
+		addrs = t.passedReplicaAddrs(m.tasksOf(to), to)
+	}
+	if addrs != nil {
+		return slices.DeleteFunc(addrs, netip.Addr.Is6) // like the virtual IP
 	}
 	if vip := t.namedVIP(to.ServiceID, to.at.NetworkID); vip.IsValid() {
 		return []netip.Addr{vip}
@@ -54,26 +60,59 @@ func (t *Table) stableAddrs(m *matches, to target) []netip.Addr {
 	return nil
 }
 
-func (t *Table) resolvesToReplica(to target) bool {
+// serviceOf returns what Config.Known says about the service of a target, or the zero value.
+func (t *Table) serviceOf(to target) Backend {
 	if t.cfg.Known == nil || to.ServiceID == "" {
-		return false
+		return Backend{}
 	}
-	return slices.ContainsFunc(t.cfg.Known(strings.ToLower(to.ServiceName)), func(service Backend) bool {
-		return service.ServiceID == to.ServiceID && service.hasReplicaName()
-	})
+	for _, service := range t.cfg.Known(strings.ToLower(to.ServiceName)) {
+		if service.ServiceID == to.ServiceID {
+			return service
+		}
+	}
+	return Backend{}
+}
+
+// tasksOf returns the targets with the service and the network of one.
+func (m *matches) tasksOf(of target) *matches {
+	return &matches{targets: slices.DeleteFunc(slices.Clone(m.targets), func(to target) bool {
+		return to.ServiceID != of.ServiceID || to.at.NetworkID != of.at.NetworkID
+	})}
 }
 
 // replicaAddrs returns the address that the replica of a service has or had last, or nil if it never had one. Like
-// the virtual IP, it is IPv4 only, and does not depend on health. A Sentinel that gets another answer during a failover
+// the virtual IP, it does not depend on health. A Sentinel that gets another answer during a failover
 // records the primary twice, and then refuses its own configuration at the next start.
-func (t *Table) replicaAddrs(m *matches, of target) []netip.Addr {
-	tasks := matches{targets: slices.DeleteFunc(slices.Clone(m.targets), func(to target) bool {
-		return to.ServiceID != of.ServiceID || to.at.NetworkID != of.at.NetworkID
-	})}
+func (t *Table) replicaAddrs(tasks *matches, of target) []netip.Addr {
 	if addrs := tasks.addrs(target.serves, target.stays, target.runs); addrs != nil {
-		return slices.DeleteFunc(addrs, netip.Addr.Is6)
+		return addrs
 	}
-	if last := t.currentClaims(false).claims.LastOf(of.at.NetworkID, network.Owner{ServiceID: of.ServiceID}); last.IsValid() {
+	return lastAddr(t.currentClaims(false).claims, of)
+}
+
+// passedReplicaAddrs is like replicaAddrs, but leaves out a task that has yet to pass its probe. The address of an
+// ended task stands in for it: that refuses connections until the successor serves.
+func (t *Table) passedReplicaAddrs(tasks *matches, of target) []netip.Addr {
+	hasPassed := func(to target) bool { return to.runs() && to.choice.Traffic != condition.Starting }
+	if addrs := tasks.addrs(target.serves, target.listedUnready, hasPassed); addrs != nil {
+		return addrs
+	}
+	view := t.currentClaims(false)
+	if view.services[of.ServiceID].KeepsAddresses && tasks.addrs(target.runs) == nil {
+		return lastAddr(view.claims, of) // its claim does not end between two tasks
+	}
+	ended := make(network.Claims)
+	for a, c := range view.claims {
+		if c.ServiceID == of.ServiceID && c.Ended {
+			ended[a] = c
+		}
+	}
+	return lastAddr(ended, of)
+}
+
+// lastAddr returns the address that the service of a target has claimed last for a task, or nil.
+func lastAddr(claims network.Claims, of target) []netip.Addr {
+	if last := claims.LastOf(of.at.NetworkID, network.Owner{ServiceID: of.ServiceID}); last.IsValid() {
 		return []netip.Addr{last}
 	}
 	return nil

@@ -86,6 +86,44 @@ func TestNameOfASingleReplica(t *testing.T) {
 	}
 }
 
+func TestNameOfASingleReplicaWithoutData(t *testing.T) {
+	const client, vip = 50, 100
+	for title, c := range map[string]struct {
+		tasks       []Backend
+		held, ended byte // claims
+		keeps       bool
+		want        byte
+	}{
+		"it serves":                       {tasks: []Backend{task(1, serving)}, held: 1, want: 1},
+		"it has passed, and is unhealthy": {tasks: []Backend{task(1, unhealthy)}, held: 1, want: 1},
+		"its first task has no process":   {held: 1, want: vip},
+		"its first task starts":           {tasks: []Backend{task(1)}, held: 1, want: vip},
+		"it starts, with not-ready":       {tasks: []Backend{task(1, notReady)}, held: 1, want: 1},
+		"its successor starts":            {tasks: []Backend{task(1, serving), task(2)}, held: 2, want: 1},
+		"it starts after a crash":         {tasks: []Backend{task(2)}, held: 2, ended: 1, want: 1},
+		"it waits with a kept address":    {held: 1, keeps: true, want: 1},
+		"it starts with a kept address":   {tasks: []Backend{task(1)}, held: 1, keeps: true, want: vip},
+	} {
+		t.Run(title, func(t *testing.T) {
+			tab := Snapshot{
+				Backends: append(c.tasks, task(client, service("other"))),
+				Services: map[string][]Backend{"web": {task(0, func(b *Backend) { b.BypassesVirtualIP = true })}},
+			}.Table()
+			owner := network.Owner{ServiceID: "s-web", Slot: "1"}
+			claims := network.Claims{
+				addr(vip):    {NetworkID: "front", Owner: network.Owner{ServiceID: "s-web"}, VIP: true},
+				addr(c.held): {NetworkID: "front", Owner: owner},
+			}
+			if c.ended != 0 {
+				claims[addr(c.ended)] = network.Claim{NetworkID: "front", Owner: owner, Ended: true}
+			}
+			tab.cfg.Addresses = &fakeAddresses{vip: addr(vip), claims: claims, services: map[string]network.Service{"s-web": {Named: true, KeepsAddresses: c.keeps}}}
+			tab.forgetClaims()
+			expectName(t, tab, client, "web", c.want)
+		})
+	}
+}
+
 func TestLastReleaseReadsTheNameOfASingleReplica(t *testing.T) {
 	data, err := json.Marshal(Backend{}.WithReplicaName())
 	if err != nil || !strings.Contains(string(data), `"Software":{"Redis":true}`) {

@@ -64,8 +64,10 @@ type Backend struct {
 	FailOpen      bool              `json:",omitzero"`  // service label satl.traffic.fail-open=true
 	// KeepConnections is the service label satl.traffic.keep-connections=true: its address leads to it while it is withdrawn.
 	KeepConnections bool `json:",omitzero"`
-	// ResolvesToReplica is set in a result of Config.Known: the service's name has the address of its one replica, and
-	// not the virtual IP.
+	// BypassesVirtualIP is set in a result of Config.Known: the service's name has the address of its one replica, once
+	// that has passed its probe. A node of an earlier release ignores it, and answers with the virtual IP.
+	BypassesVirtualIP bool `json:",omitzero"`
+	// ResolvesToReplica is like BypassesVirtualIP, but the name does not wait for the probe.
 	ResolvesToReplica bool `json:",omitzero"`
 	// Software is how nodes of release 0.6.0 say ResolvesToReplica.
 	//

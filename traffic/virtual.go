@@ -62,6 +62,7 @@ func (r *record) broken() bool { return r.choice.Broken() && !r.KeepConnections 
 //   - So does that of a task that is handed over, if it has a task to lead to.
 //   - So does that of a task that is withdrawn for its health, until it returns: a proxy may never resolve its name again.
 //     That does not apply if clients address the tasks by their slots.
+//   - So does that of a healthy single replica while its successor or its canary serves: see sharesClients.
 //   - These lead only to the task's successor while that serves. A proxy avoids an address for a while
 //     after a failed request, so one crash must not fail the requests to all of its addresses.
 func (v virtualView) plan() (out redirect.Virtual) {
@@ -95,6 +96,10 @@ func (v virtualView) plan() (out redirect.Virtual) {
 					continue
 				}
 			case !held || !replaceable || holder.ServiceID != c.ServiceID:
+				continue
+			case v.sharesClients(holder, a, key, serving):
+				out.Shared, out.Diverted = append(out.Shared, a), append(out.Diverted, a)
+				add(key, v.subnets[i].Bridge, a)
 				continue
 			case len(endpoints) == 0 || slices.Contains(endpoints, a):
 				if diverted || v.watch && holder.choice.Address != condition.Live && len(endpoints) == 0 {
@@ -135,6 +140,29 @@ func (v virtualView) plan() (out redirect.Virtual) {
 		}
 	})
 	return out
+}
+
+// sharesClients reports whether the address of a healthy task must lead to the pool of its service. A proxy may have
+// that address in place of the virtual IP, if the service has one replica. Without the proxy's requests, an update would
+// prove neither a successor nor a canary.
+func (v virtualView) sharesClients(holder *record, a netip.Addr, pool poolKey, serving map[poolKey][]netip.Addr) bool {
+	if v.watch {
+		return false // pf would also redirect the open connections, which breaks them
+	}
+	if !v.services[pool.service].Named || holder.Canary || holder.leaves() {
+		return false
+	}
+	endpoints := serving[pool]
+	slot := poolKey{pool.service, network.SlotOf(holder.Slot, holder.NodeID), pool.prefix}
+	if len(endpoints) == 0 || len(endpoints) != len(serving[slot]) {
+		return false // no task serves, or other replicas do
+	}
+	if !slices.Contains(endpoints, a) {
+		return holder.choice.Reason == condition.ReasonSucceeded
+	}
+	return slices.ContainsFunc(v.backends, func(r *record) bool {
+		return r.ServiceID == pool.service && r.Canary && r.choice.Named()
+	})
 }
 
 // replaceable reports whether any task of a service can stand in for another.

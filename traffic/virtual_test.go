@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"satld/internal/model/condition"
 	"satld/network"
 	"satld/traffic/redirect"
 )
@@ -18,12 +19,17 @@ func TestPlanVirtual(t *testing.T) {
 	in := func(slot uint64, node string) func(*Backend) {
 		return func(b *Backend) { b.Slot, b.NodeID = slot, node }
 	}
+	canary := func(b *Backend) { b.Slot, b.Canary = 2, true }
+	successor := func(b *Backend) {
+		b.Slot = 2
+		*b = b.With(condition.Standing{Replaces: task(2).ContainerID})
+	}
 	for _, c := range []struct {
 		name                               string
 		backends                           []Backend // the claim is on the address of task 2
 		claim                              network.Claim
 		distinct, removed, watch, returned bool
-		bySlot                             bool
+		bySlot, named                      bool
 		want                               string
 	}{
 		{name: "virtual IP", backends: []Backend{task(3, serving), task(4), task(5, serving, service("db"))}, claim: network.Claim{Owner: web, VIP: true}, want: "taken -> [3]"},
@@ -42,6 +48,12 @@ func TestPlanVirtual(t *testing.T) {
 		{name: "ended, and addressed by its slot", backends: []Backend{task(3, serving)}, claim: network.Claim{Owner: web, Ended: true}, bySlot: true, want: "taken -> [3]"},
 		{name: "has returned", backends: []Backend{task(2, serving), task(3, serving)}, claim: network.Claim{Owner: web}, returned: true, want: "watched"},
 		{name: "was unhealthy, and drains", backends: []Backend{task(2, stage(Draining)), task(3, serving)}, claim: network.Claim{Owner: web}, returned: true, want: "shared diverted -> [3]"},
+		{name: "its successor serves", backends: []Backend{task(2, serving), task(3, successor)}, claim: network.Claim{Owner: second}, named: true, want: "shared diverted -> [3]"},
+		{name: "its successor serves, with pf", backends: []Backend{task(2, serving), task(3, successor)}, claim: network.Claim{Owner: second}, named: true, watch: true},
+		{name: "beside its canary", backends: []Backend{task(2, serving), task(3, serving, canary)}, claim: network.Claim{Owner: second}, named: true, want: "shared diverted -> [2 3]"},
+		{name: "beside its canary, without the preset", backends: []Backend{task(2, serving), task(3, serving, canary)}, claim: network.Claim{Owner: second}},
+		{name: "beside its canary and a replica", backends: []Backend{task(2, serving), task(3, serving, canary), task(4, serving)}, claim: network.Claim{Owner: second}, named: true},
+		{name: "the canary itself", backends: []Backend{task(2, serving, canary), task(3, serving, in(2, ""))}, claim: network.Claim{Owner: second}, named: true},
 		{name: "draining", backends: []Backend{task(2, stage(Draining)), task(3, serving)}, claim: network.Claim{Owner: web}},
 		{name: "draining with pf", backends: []Backend{task(2, stage(Draining)), task(3, serving)}, claim: network.Claim{Owner: web}, watch: true, want: "watched"},
 		{name: "handed over", backends: []Backend{task(2, stage(HandedOver)), task(3, serving)}, claim: network.Claim{Owner: web}, want: "shared -> [3]"},
@@ -67,7 +79,7 @@ func TestPlanVirtual(t *testing.T) {
 		}
 		v := virtualView{
 			diverted: diverted, backends: pickAll(c.backends), subnets: []redirect.Subnet{{Bridge: "br", Prefix: netip.PrefixFrom(addr(2), 24).Masked()}},
-			claims: network.Claims{addr(2): c.claim}, services: map[string]network.Service{"s-web": {Distinct: c.distinct, BySlot: c.bySlot}},
+			claims: network.Claims{addr(2): c.claim}, services: map[string]network.Service{"s-web": {Distinct: c.distinct, BySlot: c.bySlot, Named: c.named}},
 			removed: map[netip.Addr]bool{addr(2): c.removed}, watch: c.watch,
 		}.plan()
 		got := ""

@@ -27,7 +27,7 @@ func setIdentity(service *network.Service, spec *api.ServiceSpec) {
 		// Proxies have the virtual IP, so none depends on the addresses of ended tasks.
 		service.Distinct = true
 	}
-	if swarmspec.ResolvesToReplica(spec) {
+	if swarmspec.BypassesVirtualIP(spec) {
 		// Proxies have the replica's address, so it must lead to a successor that has another.
 		service.Distinct = false
 	}
