@@ -86,6 +86,15 @@ func TestPresetFillsWhatIsUnset(t *testing.T) {
 	}
 }
 
+func TestPresetLeavesTheClustersVirtualIP(t *testing.T) {
+	cluster := map[string]string{preset.Label: preset.Production, "satl.dns.vip": "true"}
+	for container, want := range map[string]bool{"": false, presetVolume: true} {
+		if _, shown := storeWithPreset(t, presetSpec(t, container, ""), nil, cluster); facts.Filled(shown.Labels).Has(facts.NameVIP) != want {
+			t.Errorf("%s: filled %q", container, shown.Labels[facts.LabelFilled])
+		}
+	}
+}
+
 func TestPresetFollowsUpdates(t *testing.T) {
 	service, shown := storeWithPreset(t, presetSpec(t, presetProbe, ""), nil, production)
 	shown.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeVolume, Source: "data", Target: "/data"}}

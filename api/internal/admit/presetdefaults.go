@@ -135,6 +135,11 @@ func (t presetTarget) wantsVirtualIP() bool {
 	if t.onHost || t.EndpointSpec != nil && t.EndpointSpec.Mode == swarm.ResolutionModeDNSRR {
 		return false
 	}
+	if t.cluster[allocator.LabelNameVIP] == "true" {
+		// The user's choice applies without a label. Only a database needs the preset's, which bypasses the virtual IP.
+		_, hasData := t.description().Written()
+		return hasData
+	}
 	return clusterAllows(allocator.LabelNameVIP)(t)
 }
 
