@@ -38,6 +38,7 @@ type Site struct {
 func NewSite(t *testing.T, n int, extra ...string) *Site {
 	t.Helper()
 	RequireTools(t)
+	t.TempDir() // its first call registers the removal of all such directories, which must follow the end of the tasks that write there
 	s := &Site{T: t, Prefix: fmt.Sprintf("se%x%d", os.Getpid(), daemons.Add(1))}
 	local.addHub(s)
 	local.plug(s, s.ClientNS(), "10.77.0.100")
