@@ -40,6 +40,13 @@ func mirrored(label string) (name string, ok bool) {
 	return LabelPrefix + rest, ok && !slices.Contains(livenessOnly, LabelPrefix+rest)
 }
 
+// SpeaksHTTP reports whether a probe of the spec shows its task to be a server of HTTP or gRPC.
+func (spec Spec) SpeaksHTTP() bool {
+	return slices.ContainsFunc([]string{labelHTTP, labelHTTPS, labelGRPC}, func(label string) bool {
+		return spec.Labels[label] != "" || spec.Labels[ReadyPrefix+strings.TrimPrefix(label, LabelPrefix)] != ""
+	})
+}
+
 // IsReadyLabel reports whether label is one of the readiness probe.
 func IsReadyLabel(label string) bool {
 	name, ok := mirrored(label)

@@ -5,6 +5,7 @@ package swarmspec
 import (
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/healthcheck"
 	"satld/internal/model/facts"
 	"satld/internal/model/traits"
 )
@@ -26,16 +27,19 @@ func BypassesVirtualIP(spec *api.ServiceSpec) bool {
 	if d.Members {
 		return false // once it is scaled up, no other member answers at the address of the first
 	}
+	if c := spec.Task.GetContainer(); c != nil && !isDatabase(d) && (healthcheck.Spec{Labels: c.Labels}).SpeaksHTTP() {
+		return false // its proxy must reach further replicas without a reload
+	}
 	return d.Single && !d.Lifetime.IsJob()
 }
 
 // ResolvesToReplica reports whether a name that bypasses the virtual IP also has a task that has yet to pass its probe.
 // A database may need its peers to pass, and no other task could take its clients.
 func ResolvesToReplica(spec *api.ServiceSpec) bool {
-	if !BypassesVirtualIP(spec) {
-		return false
-	}
-	d := traits.OfService(spec)
+	return BypassesVirtualIP(spec) && isDatabase(traits.OfService(spec))
+}
+
+func isDatabase(d traits.Description) bool {
 	_, hasData := d.Written()
 	return hasData && d.Order == traits.StopFirst
 }

@@ -13,6 +13,11 @@ import (
 
 func TestWhichNamesResolveToTheReplica(t *testing.T) {
 	mount := func(s *api.ServiceSpec) *api.Mount { return &s.Task.GetContainer().Mounts[0] }
+	web := func(label string) func(*api.ServiceSpec) {
+		return func(s *api.ServiceSpec) {
+			s.Task.GetContainer().Mounts, s.Task.GetContainer().Labels = nil, map[string]string{label: "/"}
+		}
+	}
 	for title, c := range map[string]struct {
 		change                func(*api.ServiceSpec)
 		bypasses, beforeProbe bool
@@ -26,6 +31,9 @@ func TestWhichNamesResolveToTheReplica(t *testing.T) {
 		"a read-only volume":  {func(s *api.ServiceSpec) { mount(s).ReadOnly = true }, true, false},
 		"the first member":    {func(s *api.ServiceSpec) { mount(s).Source = "data{{.Task.Slot}}" }, false, false},
 		"start-first":         {func(s *api.ServiceSpec) { s.Update = &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST} }, true, false},
+		"a web server":        {web("satl.health.http"), false, false},
+		"a ready web server":  {web("satl.ready.https"), false, false},
+		"one with a volume":   {func(s *api.ServiceSpec) { s.Task.GetContainer().Labels = map[string]string{"satl.health.http": "/"} }, true, true},
 		"canaries":            {func(s *api.ServiceSpec) { s.Annotations.Labels[traits.LabelCanaries] = "1" }, false, false},
 		"a chosen virtual IP": {func(s *api.ServiceSpec) { s.Annotations.Labels[facts.LabelFilled] = "eject" }, false, false},
 	} {

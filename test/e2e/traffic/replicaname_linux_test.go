@@ -60,7 +60,7 @@ func TestProxyWithTheAddressOfAWebReplica(t *testing.T) {
 	d := s.Nodes[0]
 	d.Docker("network", "create", "-d", "overlay", "--attachable", "back")
 	d.ExpectSatl(0, "", "service create --no-resolve-image --preset production --name web --network back -p 8080:80 --constraint node.role==manager "+
-		"--health-http /health --health-timeout 30s --update-monitor 1s --label satl.traffic.drain=500ms app:1 /app")
+		"--health-tcp 80 --health-timeout 30s --update-monitor 1s --label satl.traffic.drain=500ms app:1 /app")
 	first := d.OnlyContainer("web").ID
 	var closing []func() []string
 	for i, node := range s.Nodes {
