@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 
+	cerrdefs "github.com/containerd/errdefs"
+
 	"satld/internal/host/program"
 	"satld/internal/model/reason"
 )
@@ -45,7 +47,7 @@ func (s *supervisor) firstNewFile(imageID, oldImageID, dir string) (string, erro
 		return "", err
 	}
 	old, err := images.Layers(oldImageID)
-	if err != nil {
+	if err != nil && !cerrdefs.IsNotFound(err) { // after `rmi -f`, each file counts as new
 		return "", err
 	}
 	return program.FirstNewIn(dir, files, old)

@@ -69,6 +69,10 @@ func (k *Checker) UnnamedWarnings(next *api.ServiceSpec, current *api.Service) (
 		return renewalWarnings(&current.Spec, next, ofReplicas)
 	}
 	warnings = leftBehindWarnings(&current.Spec, next, ofReplicas)
+	if k.returnsToUnnamed(next, current) {
+		warnings = append(warnings, fmt.Sprintf("WARNING: the next tasks of service %s get the unnamed volumes that it has left behind, with their old files: "+
+			"if it must not have these, find the volumes with `satl volume ls`, and remove them", name))
+	}
 	if len(ofReplicas) > 1 && sharesInstead(next, ofReplicas[0]) {
 		warnings = append(warnings, fmt.Sprintf("WARNING: each replica of service %s has data of its own, but they would share the new mount: "+
 			"to keep them apart, put {{.Task.Slot}} into the name of its source", name))
@@ -100,6 +104,17 @@ func (k *Checker) releaseUnnamed(next *api.ServiceSpec, current *api.Service) {
 	if traits.FromStore(&current.Spec).KeepsUnnamed() && len(k.unnamedOf(current)) > 0 {
 		next.Task.ForceUpdate = max(next.Task.ForceUpdate, current.Spec.Task.ForceUpdate+1)
 	}
+}
+
+// returnsToUnnamed reports whether an identified spec undoes releaseUnnamed.
+func (k *Checker) returnsToUnnamed(next *api.ServiceSpec, current *api.Service) (returns bool) {
+	if traits.FromStore(&current.Spec).KeepsUnnamed() || !traits.FromStore(next).KeepsUnnamed() {
+		return false
+	}
+	k.Cluster.Store().View(func(tx store.ReadTx) {
+		returns = store.GetResource(tx, replica.OfService(current.ID, next.Annotations.Labels).Record()) != nil
+	})
+	return returns
 }
 
 // identified returns the next spec of a service with the replica.ID that the leader will store in it.

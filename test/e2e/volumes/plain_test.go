@@ -41,7 +41,7 @@ func TestPlainServiceKeepsItsData(t *testing.T) {
 
 	s.ExpectSatl(0, "leaves its data in the unnamed volume at /data behind", updateDB+"--update-order start-first")
 	s.expect("db", "ls /data", "")
-	s.ExpectSatl(0, "", "service rollback shop_db")
+	s.ExpectSatl(0, "get the unnamed volumes that it has left behind", "service rollback shop_db")
 	s.expect("db", readRows, "rows")
 
 	s.ExpectSatl(0, "", "service rm shop_db")
