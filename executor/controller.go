@@ -149,6 +149,9 @@ func (c *controller) prepare(ctx context.Context) error {
 	if _, err := rec.InheritHealthcheck(img); err != nil {
 		return err
 	}
+	if err := c.executor.volumes.declareKept(&rec, replica.VolumesOf(c.task())); err != nil {
+		return err
+	}
 	if err := c.executor.specs.resolveMounts(&rec, nil); err != nil {
 		return err
 	}

@@ -5,7 +5,12 @@ package executor
 import (
 	"context"
 	"maps"
+	"path"
+	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/docker/docker/api/types/mount"
 
 	"satld/internal/model/replica"
 	"satld/internal/util/loop"
@@ -18,7 +23,8 @@ func replicaLabels(r Record, m MountPoint) map[string]string {
 	labels, target := map[string]string{}, ""
 	if m.Kept() {
 		labels[replica.Label], labels[volume.AnonymousLabel] = m.Claim.String(), ""
-		target = m.Destination
+		inSpec := slices.ContainsFunc(r.HostConfig.Mounts, func(own mount.Mount) bool { return path.Clean(own.Target) == m.Destination })
+		labels[replica.LabelOfImage], target = strconv.FormatBool(!inSpec), m.Destination
 	}
 	if m.Kept() && len(m.Pristine) > 0 {
 		labels[replica.LabelPristine] = strings.Join(m.Pristine, " ")

@@ -25,6 +25,25 @@ const (
 	claimWait = time.Minute
 )
 
+// declareKept adds the volumes that earlier images have asked for to those of a new container. An image that drops its
+// VOLUME, or moves it, still looks for the data, and the user has not given that up.
+func (v *containerVolumes) declareKept(r *Record, kept replica.Volumes) error {
+	for target, name := range kept {
+		vol, err := v.store.Get(name)
+		if err != nil && !cerrdefs.IsNotFound(err) { // see dropPristine
+			return err
+		}
+		if vol.Labels[replica.LabelOfImage] != "true" {
+			continue
+		}
+		if r.Config.Volumes == nil {
+			r.Config.Volumes = map[string]struct{}{}
+		}
+		r.Config.Volumes[target] = struct{}{}
+	}
+	return nil
+}
+
 // inheritVolumes replaces the anonymous volumes of a new container with those that its replica has kept.
 func inheritVolumes(r *Record, kept replica.Volumes) {
 	for i := range r.Mounts {

@@ -40,6 +40,7 @@ func (s *Store) Clone(ctx context.Context, name, snapshot string, to Spec, freez
 	maps.DeleteFunc(labels, func(key, _ string) bool { return key == LabelSchedule || strings.HasPrefix(key, composePrefix) })
 	delete(labels, replica.Label)
 	delete(labels, replica.LabelPristine)
+	delete(labels, replica.LabelOfImage)
 	for _, m := range replica.MarksIn(labels) {
 		m.Target, m.Copied = "", time.Now().UnixMilli() // a clone has a name
 		m.AddTo(labels)

@@ -3,6 +3,7 @@
 package admit
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"path"
@@ -62,13 +63,13 @@ func (k *Checker) UnnamedWarnings(next *api.ServiceSpec, current *api.Service) (
 	}
 	name, ofReplicas := current.Spec.Annotations.Name, k.unnamedOfEach(current)
 	if next == nil {
-		return leftBehindWarnings(&current.Spec, nil, ofReplicas)
+		return k.leftBehindWarnings(&current.Spec, nil, ofReplicas)
 	}
 	next = k.identified(next, current)
 	if renews(current, next) {
 		return renewalWarnings(&current.Spec, next, ofReplicas)
 	}
-	warnings = leftBehindWarnings(&current.Spec, next, ofReplicas)
+	warnings = k.leftBehindWarnings(&current.Spec, next, ofReplicas)
 	if k.returnsToUnnamed(next, current) {
 		warnings = append(warnings, fmt.Sprintf("WARNING: the next tasks of service %s get the unnamed volumes that it has left behind, with their old files: "+
 			"if it must not have these, find the volumes with `satl volume ls`, and remove them", name))
@@ -132,9 +133,9 @@ func renews(current *api.Service, next *api.ServiceSpec) bool {
 }
 
 // leftBehindWarnings names the unnamed volumes of replicas that the next spec, which may be nil, does not mount.
-func leftBehindWarnings(current, next *api.ServiceSpec, ofReplicas []replica.Volumes) (warnings []string) {
+func (k *Checker) leftBehindWarnings(current, next *api.ServiceSpec, ofReplicas []replica.Volumes) (warnings []string) {
 	for _, unnamed := range ofReplicas {
-		for _, data := range leftBehind(current, next, traits.Seen{Unnamed: unnamed}) {
+		for _, data := range leftBehind(current, next, k.withImageVolumes(cmp.Or(next, current), traits.Seen{Unnamed: unnamed})) {
 			warnings = append(warnings, fmt.Sprintf("WARNING: service %s leaves its data in %s behind: a rollback returns to it, "+
 				"and `satl volume clone %s NAME` copies it to a named volume", current.Annotations.Name, data, data.Mount.Source))
 		}
@@ -145,11 +146,17 @@ func leftBehindWarnings(current, next *api.ServiceSpec, ofReplicas []replica.Vol
 func leftBehind(current, next *api.ServiceSpec, seen traits.Seen) []traits.Data {
 	var kept []api.Mount
 	if next != nil {
-		kept = traits.Describe(traits.FromStore(next), seen).Volumes()
+		kept = slices.DeleteFunc(traits.Describe(traits.FromStore(next), seen).Volumes(), func(m api.Mount) bool {
+			return mountsAt(current, m.Target) && !mountsAt(next, m.Target) && !slices.Contains(seen.ImageVolumes, m.Target)
+		})
 	}
 	return slices.DeleteFunc(traits.Describe(traits.FromStore(current), seen).Data, func(data traits.Data) bool {
 		return data.Kind != traits.Unnamed || slices.ContainsFunc(kept, func(m api.Mount) bool { return m.Source == data.Mount.Source })
 	})
+}
+
+func mountsAt(spec *api.ServiceSpec, target string) bool {
+	return slices.ContainsFunc(spec.Task.GetContainer().Mounts, func(m api.Mount) bool { return path.Clean(m.Target) == path.Clean(target) })
 }
 
 // renewalWarnings names what a renewal leaves behind, because no rollback returns to that.

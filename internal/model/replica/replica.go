@@ -36,6 +36,8 @@ const (
 	LabelVolumes = Label + ".volumes"
 	// LabelPristine has the fingerprints by which a node recognizes that an unnamed volume has only the files of an image.
 	LabelPristine = Label + ".pristine"
+	// LabelOfImage is "true" on an unnamed volume that an image has asked for, and "false" if the spec has.
+	LabelOfImage = Label + ".of-image"
 )
 
 // ID identifies a replica, and is "" for tasks that have nothing in common. That of a service and its first replica has the

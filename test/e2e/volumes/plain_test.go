@@ -138,6 +138,18 @@ func TestUpdateNeverHidesTheFilesOfAnImage(t *testing.T) {
 	s.expect("db", "cat /code/version", "3")
 }
 
+func TestDataOutlastsTheVolumeLineOfAnImage(t *testing.T) {
+	s := newPlainShop(t)
+	s.write("")
+	harness.WriteFile(t, s.dir+"/Dockerfile", "FROM app:1\nVOLUME /data\n")
+	s.ExpectSatl(0, "", "build -t db:1 "+s.dir)
+	s.ExpectSatl(0, "", createDB+"--constraint node.role==manager --mount type=volume,target=/more db:1 sleep 1000")
+	s.exec("db", writeRows+"; touch /more/file")
+	s.ExpectSatl(0, "leaves its data in the unnamed volume at /more behind", updateDB+"--image app:1 --mount-rm /more")
+	s.crash("db")
+	s.expect("db", readRows+"; test ! -e /more/file", "rows")
+}
+
 func TestVolumeOfAnotherFileSystemIsNotKept(t *testing.T) {
 	s := newPlainShop(t)
 	s.ExpectSatl(0, "", createDB+"--mount type=volume,target=/data,volume-opt=type=tmpfs,volume-opt=device=tmpfs "+sleeps)
