@@ -39,7 +39,7 @@ func repositoryOf(spec *api.ServiceSpec) string {
 // StartsAfresh reports whether a deploy asks for a new service without any earlier identity, as --renew-anon-volumes does.
 func StartsAfresh(created *api.ServiceSpec) bool { return created.Task.ForceUpdate > 0 }
 
-// passReplicas gives the services that a deploy creates the IDs that their data has.
+// passReplicas gives the services that a deploy creates, or that get their first ID from it, the IDs that their data has.
 func (s *Stack) passReplicas(d *deploys.Deploy) {
 	var removed []*api.ServiceSpec
 	for _, it := range d.Items {
@@ -48,10 +48,16 @@ func (s *Stack) passReplicas(d *deploys.Deploy) {
 		}
 	}
 	for _, it := range d.Items {
-		if _, exists := s.live[it.Name]; exists || it.Remove {
+		if it.Remove {
 			continue
 		}
 		spec := it.Spec.ServiceSpec
+		if svc, exists := s.live[it.Name]; exists {
+			if idOf(&svc.Spec) == "" { // or else the stored ID would look like that of another deploy
+				spec.Annotations.Labels = revision.ReplicaAfter(s.tx, svc.Service, spec).Put(spec.Annotations.Labels)
+			}
+			continue
+		}
 		if d.Kind != deploys.Rollback && StartsAfresh(spec) {
 			continue
 		}

@@ -3,6 +3,7 @@
 package volumes
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -73,10 +74,12 @@ func TestStackKeepsItsData(t *testing.T) {
 
 func TestStackKeepsItsDataAsAProject(t *testing.T) {
 	s := newPlainShop(t)
-	s.write(`services: {db: {image: "app:1", command: [sleep, "1000"], stop_signal: SIGKILL, volumes: [/data], deploy: *quick}}`)
+	const project = `services: {db: {image: "app:1", command: [sleep, "1000"], stop_signal: SIGKILL, volumes: [/data], deploy: *quick}}`
+	s.write(project)
 	s.ExpectSatl(0, "", "stack deploy --detach=false --resolve-image never -c "+s.dir+"/compose.yaml shop")
 	s.exec("db", writeRows)
 	s.ExpectSatl(0, "", "service scale shop_db=0")
+	s.write(strings.Replace(project, "1000", "2000", 1))
 	s.run("up --resolve-image never", "")
 	s.expect("db", readRows, "rows")
 	s.run("up --resolve-image never --renew-anon-volumes", "gets an empty volume at /data")
