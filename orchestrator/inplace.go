@@ -15,6 +15,7 @@ import (
 	"satld/internal/model/replica"
 	"satld/internal/model/revision"
 	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
@@ -28,7 +29,7 @@ import (
 // and to those that get another number after a scale-down.
 func planReplicaIDs(s *snapshot.Snapshot) (intents []intent.Intent) {
 	service := replica.In(s.Service.Spec.Annotations.Labels)
-	if service == "" || s.Global {
+	if service == "" || s.Global || !traits.FromStore(&s.Service.Spec).KeepsUnnamed() {
 		return nil
 	}
 	for _, t := range s.Live {

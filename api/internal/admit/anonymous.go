@@ -15,6 +15,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/objects"
+	"satld/internal/model/facts"
 	"satld/internal/model/replica"
 	"satld/internal/model/revision"
 	"satld/internal/model/traits"
@@ -49,7 +50,7 @@ func (k *Checker) KeptWarnings(spec *api.ServiceSpec) []string {
 
 // noDataAdvice says how a service ceases to keep its unnamed volumes.
 func noDataAdvice(spec *api.ServiceSpec) string {
-	if replica.In(spec.Annotations.Labels) == "" {
+	if labels := spec.Annotations.Labels; !replica.In(labels).IsGiven() && !facts.OfCompose(labels) {
 		return "If it keeps no data there, set start-first" + howFor(spec, startFirst)
 	}
 	return "If it keeps no data there, deploy once with --renew-anon-volumes, and set start-first" + howFor(spec, startFirst)
@@ -99,7 +100,7 @@ func sharesInstead(spec *api.ServiceSpec, unnamed replica.Volumes) bool {
 // releaseUnnamed makes a spec replace the tasks if it ceases to keep their unnamed volumes. The deploy that warns of that is
 // then the one that does it, and its rollback returns to the volumes. current is nil at creation.
 func (k *Checker) releaseUnnamed(next *api.ServiceSpec, current *api.Service) {
-	if current == nil || traits.FromStore(next).KeepsUnnamed() || replica.In(current.Spec.Annotations.Labels) != "" {
+	if current == nil || traits.FromStore(next).KeepsUnnamed() || traits.FromStore(k.identified(next, current)).KeepsUnnamed() {
 		return
 	}
 	if traits.FromStore(&current.Spec).KeepsUnnamed() && len(k.unnamedOf(current)) > 0 {

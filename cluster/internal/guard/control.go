@@ -212,7 +212,7 @@ func checked[Q, A any](ctx context.Context, l limited, in Q, write func(context.
 
 func (l limited) CreateService(ctx context.Context, r *api.CreateServiceRequest) (*api.CreateServiceResponse, error) {
 	if r.Spec != nil && stacks.Of(r.Spec) != "" { // the release so far must not get the new service
-		if err := l.store.Update(func(tx store.Tx) error { return noteRelease(tx, r.Spec) }); err != nil {
+		if err := l.store.Update(func(tx store.Tx) error { return errors.Join(noteRelease(tx, r.Spec), restore(tx, r.Spec)) }); err != nil {
 			return nil, err
 		}
 	}

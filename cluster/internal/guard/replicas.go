@@ -41,6 +41,16 @@ func (w *stackWriter) identify(spec *api.ServiceSpec) error {
 	return restoration.Apply(w.tx, spec)
 }
 
+// restore gives a stack's service that a client creates by itself, as Docker's does, what copies of volumes offer. If
+// the creation fails, the next attempt finds the same.
+func restore(tx store.Tx, spec *api.ServiceSpec) error {
+	restoration, err := restorationOf(tx, spec, storepeek.ServiceNamed(tx, spec.Annotations.Name) != nil)
+	if err != nil {
+		return err
+	}
+	return restoration.Apply(tx, spec)
+}
+
 // noteRestorations adds to the notes of a new deploy what its services will take from copies of volumes.
 func noteRestorations(tx store.ReadTx, d *deploys.Deploy) error {
 	for _, it := range d.Items {

@@ -209,7 +209,7 @@ func stackExists(tx store.ReadTx, stack string) bool {
 	return false
 }
 
-// Apply gives the spec its ID, and its replicas their unnamed volumes. The same transaction must create the service.
+// Apply gives the spec its ID, and its replicas their unnamed volumes. Nothing reserves the ID until the service is created.
 func (r Restoration) Apply(tx store.Tx, spec *api.ServiceSpec) error {
 	id := r.from.Replica
 	if id == "" || r.taken && len(r.unnamed) == 0 {

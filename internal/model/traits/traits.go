@@ -191,7 +191,9 @@ func (s Spec) asksForOverlap() bool {
 
 // KeepsUnnamed reports whether the tasks get a replica.ID, by which they pass their unnamed volumes on.
 func (s Spec) KeepsUnnamed() bool {
-	return replica.In(s.Labels) != "" || !s.JobMode && !s.asksForOverlap()
+	id := replica.In(s.Labels) // a restore writes a derived one there
+	ofProject := id.IsGiven() || id != "" && facts.OfCompose(s.Labels)
+	return ofProject || !s.JobMode && !s.asksForOverlap()
 }
 
 // Held returns the first hold of one of the kinds.

@@ -56,20 +56,31 @@ func TestPlainServiceKeepsItsData(t *testing.T) {
 
 func TestStackKeepsItsData(t *testing.T) {
 	s := newPlainShop(t)
-	s.write(`services: {db: {image: "app:1", command: [sleep, "1000"], stop_signal: SIGKILL, volumes: [/data], deploy: {<<: *quick, replicas: 2}}}`)
-	deploy := "stack deploy --detach=false --resolve-image never -c " + s.dir + "/compose.yaml shop"
+	const stack = `services: {db: {image: "app:1", command: [sleep, "1000"], stop_signal: SIGKILL, volumes: [/data], deploy: {replicas: 2, update_config: {monitor: 100ms}}}}`
+	s.write(stack)
+	harness.WriteFile(t, s.dir+"/stack.yaml", stack)
+	deploy := "stack deploy --detach=false --resolve-image never -c " + s.dir + "/stack.yaml shop"
 	s.ExpectSatl(0, "each replica stays on the node with the unnamed volume at /data", deploy)
 	s.inEach(2, "echo rows$1 >/data/$HOSTNAME")
 	s.ExpectSatl(0, "", updateDB+"--force")
 	s.expectEach(readRows, "rows1", "rows2")
 
 	backup := s.exportAll()
-	s.run("down -v", "Removing volume")
-	for name, file := range backup {
-		s.ExpectSatl(0, "", "volume import "+name+" "+file)
+	restore := func() {
+		s.run("down -v", "Removing volume")
+		for name, file := range backup {
+			s.ExpectSatl(0, "", "volume import "+name+" "+file)
+		}
 	}
+	restore()
 	s.ExpectSatl(0, "service shop_db starts on restored data", deploy)
 	s.expectEach(readRows, "rows1", "rows2")
+	restore()
+	s.Docker("stack", "deploy", "--resolve-image", "never", "-c", s.dir+"/stack.yaml", "shop")
+	s.expectEach(readRows, "rows1", "rows2")
+
+	s.ExpectSatl(0, "leaves its data", updateDB+"--update-order start-first --update-monitor 100ms")
+	s.expectEach("ls /data", "", "")
 }
 
 func TestStackKeepsItsDataAsAProject(t *testing.T) {

@@ -91,7 +91,7 @@ func describeCopy(w io.Writer, v satl.Volume) {
 		if m.Target != "" {
 			project := cmp.Or(v.Labels[convert.LabelNamespace], m.Stack)
 			output.PrintLine(w, "This was the unnamed volume at %s of service %s. If project %s does not have that service now, "+
-				"`satl compose up` creates it with this volume.", m.Target, m.Key, project)
+				"its next deploy creates it with this volume.", m.Target, m.Key, project)
 		}
 	}
 }
