@@ -149,7 +149,7 @@ func (v virtualView) sharesClients(holder *record, a netip.Addr, pool poolKey, s
 	if v.watch {
 		return false // pf would also redirect the open connections, which breaks them
 	}
-	if !v.services[pool.service].Named || holder.Canary || holder.leaves() {
+	if !v.services[pool.service].Named || holder.Canary || holder.choice.Address == condition.HandedOver {
 		return false
 	}
 	endpoints := serving[pool]
@@ -157,12 +157,10 @@ func (v virtualView) sharesClients(holder *record, a netip.Addr, pool poolKey, s
 	if len(endpoints) == 0 || len(endpoints) != len(serving[slot]) {
 		return false // no task serves, or other replicas do
 	}
-	if !slices.Contains(endpoints, a) {
-		return holder.choice.Reason == condition.ReasonSucceeded
+	if slices.Contains(endpoints, a) {
+		return len(endpoints) > 1 // a canary, or a successor without a probe
 	}
-	return slices.ContainsFunc(v.backends, func(r *record) bool {
-		return r.ServiceID == pool.service && r.Canary && r.choice.Named()
-	})
+	return holder.choice.Reason == condition.ReasonSucceeded || holder.leaves()
 }
 
 // replaceable reports whether any task of a service can stand in for another.

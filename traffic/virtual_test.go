@@ -50,6 +50,8 @@ func TestPlanVirtual(t *testing.T) {
 		{name: "was unhealthy, and drains", backends: []Backend{task(2, stage(Draining)), task(3, serving)}, claim: network.Claim{Owner: web}, returned: true, want: "shared diverted -> [3]"},
 		{name: "its successor serves", backends: []Backend{task(2, serving), task(3, successor)}, claim: network.Claim{Owner: second}, named: true, want: "shared diverted -> [3]"},
 		{name: "its successor serves, with pf", backends: []Backend{task(2, serving), task(3, successor)}, claim: network.Claim{Owner: second}, named: true, watch: true},
+		{name: "beside a successor without a probe", backends: []Backend{task(2, serving), task(3, serving, in(2, ""))}, claim: network.Claim{Owner: second}, named: true, want: "shared diverted -> [2 3]"},
+		{name: "drains beside its successor", backends: []Backend{task(2, stage(Draining)), task(3, serving, in(2, ""))}, claim: network.Claim{Owner: second}, named: true, want: "shared diverted -> [3]"},
 		{name: "beside its canary", backends: []Backend{task(2, serving), task(3, serving, canary)}, claim: network.Claim{Owner: second}, named: true, want: "shared diverted -> [2 3]"},
 		{name: "beside its canary, without the preset", backends: []Backend{task(2, serving), task(3, serving, canary)}, claim: network.Claim{Owner: second}},
 		{name: "beside its canary and a replica", backends: []Backend{task(2, serving), task(3, serving, canary), task(4, serving)}, claim: network.Claim{Owner: second}, named: true},
