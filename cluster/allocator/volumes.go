@@ -17,6 +17,7 @@ import (
 
 	"satld/cluster/internal/volumestate"
 	"satld/internal/host/hostdir"
+	"satld/internal/model/facts"
 	"satld/internal/model/liveness"
 	"satld/internal/model/replica"
 	"satld/internal/model/taskstate"
@@ -258,6 +259,9 @@ func (p *volumePlacer) unusable(t *api.Task, name, nodeID string) string {
 		"then run `docker node rm --force %s`: the task begins with the backup, or else with an empty volume", name, host)
 	if slices.Contains(slices.Collect(maps.Values(replica.VolumesOf(t))), name) {
 		move += ". If the service needs no files there, mount a tmpfs at that path"
+		if replica.Of(t).IsDerived() && !facts.OfCompose(t.ServiceAnnotations.Labels) {
+			move += ". If it needs only those of its image, set the update order start-first"
+		}
 	}
 	if path.IsAbs(name) {
 		move = ". " + orLeave

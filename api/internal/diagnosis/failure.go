@@ -193,7 +193,8 @@ func (in Input) failure(t *api.Task) *satl.Problem {
 	}
 	if reason.HiddenFile.In(status) {
 		p.Advice = "If the service needs that data, mount a named volume only at the data's own directory. " +
-			"Otherwise give each task a new volume, with start-first" + in.how(remedy.UpdateOrder.To(swarm.UpdateOrderStartFirst))
+			"Otherwise give each task a new volume, with start-first" + in.how(remedy.UpdateOrder.To(swarm.UpdateOrderStartFirst)) +
+			" If the update was rolled back, repeat it afterwards."
 	}
 	return in.about(t, p)
 }

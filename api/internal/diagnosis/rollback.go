@@ -14,6 +14,7 @@ import (
 	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/internal/model/condition"
+	"satld/internal/model/reason"
 	"satld/internal/model/revision"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/traits"
@@ -81,6 +82,9 @@ func (in Input) adviseAfterRollback(d satl.Diagnosis) {
 		return
 	}
 	p := d.Problem
+	if reason.HiddenFile.In(p.Cause) {
+		return // the way forward would be refused too
+	}
 	forward := command("service", "rollback", "--to", strconv.FormatUint(in.Undone, 10), in.name())
 	if p.Kind == satl.RolloutPaused {
 		// The restored tasks have recovered.
