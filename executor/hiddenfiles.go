@@ -8,7 +8,6 @@ import (
 
 	cerrdefs "github.com/containerd/errdefs"
 
-	"satld/internal/host/program"
 	"satld/internal/model/reason"
 )
 
@@ -50,5 +49,5 @@ func (s *supervisor) firstNewFile(imageID, oldImageID, dir string) (string, erro
 	if err != nil && !cerrdefs.IsNotFound(err) { // after `rmi -f`, each file counts as new
 		return "", err
 	}
-	return program.FirstNewIn(dir, files, old)
+	return files.FirstNew(old, dir)
 }

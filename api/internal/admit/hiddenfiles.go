@@ -12,7 +12,6 @@ import (
 
 	"satld/internal/host/fstree"
 	"satld/internal/host/mounttable"
-	"satld/internal/host/program"
 	"satld/internal/model/facts"
 	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
@@ -45,7 +44,7 @@ func (k *Checker) HiddenFileWarnings(next *api.ServiceSpec, current *api.Service
 		if !isFilledVolume(m) || !hasCode || !wasMounted {
 			continue
 		}
-		file, err := program.FirstNewIn(target, newFiles, oldFiles)
+		file, err := newFiles.FirstNew(oldFiles, target)
 		if err != nil {
 			warnings = append(warnings, fmt.Sprintf("WARNING: service %s: cannot check whether volume %s hides new files of its image: %v", next.Annotations.Name, m.Source, err))
 		} else if file != "" {
@@ -65,7 +64,7 @@ func (k *Checker) hiddenByUnnamed(next *api.ServiceSpec, current *api.Service, n
 		if data.Kind != traits.Unnamed {
 			continue
 		}
-		file, err := program.FirstNewIn(data.Mount.Target, newFiles, oldFiles)
+		file, err := newFiles.FirstNew(oldFiles, data.Mount.Target)
 		if err != nil {
 			warnings = append(warnings, fmt.Sprintf("WARNING: service %s: cannot check whether %s hides new files of its image: %v", next.Annotations.Name, data, err))
 		} else if file != "" {

@@ -13,10 +13,15 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"satld/internal/host/program"
 )
 
 // FirstNew returns the path of a file or link below dir that old lacks, or has with another content. It returns "" if there is none.
 func (s Stack) FirstNew(old Stack, dir string) (string, error) {
+	if resolved, err := program.FollowLinks(dir, s.Lstat); err == nil { // else the image lacks the directory
+		dir = resolved
+	}
 	now, err := s.find(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil

@@ -8,8 +8,6 @@ import (
 	"path"
 	"strings"
 	"syscall"
-
-	"satld/internal/host/fstree"
 )
 
 // maxLinks is how many symbolic links a path may lead through, as in Linux.
@@ -40,12 +38,4 @@ func FollowLinks(name string, lstat func(name string) (mode fs.FileMode, link st
 		todo = append(strings.Split(link, "/"), todo...)
 	}
 	return at, nil
-}
-
-// FirstNewIn returns a file in a directory that an image has added or changed since an old one, or "".
-func FirstNewIn(dir string, files, old fstree.Stack) (string, error) {
-	if resolved, err := FollowLinks(dir, files.Lstat); err == nil { // else the image lacks the directory
-		dir = resolved
-	}
-	return files.FirstNew(old, dir)
 }
