@@ -179,7 +179,11 @@ func (s Sight) emptiedInPause() bool {
 func (s Sight) judgeEnded(desired uint64) Outcome {
 	d := s.Diagnosis
 	blamed := func(t swarm.Task) bool { return t.ID == d.Problem.TaskID && t.Status.State == swarm.TaskStateComplete }
+	isServer := len(s.Service.Endpoint.Ports) > 0 || d != nil && d.Probed
+	state := UpdateOf(&s.Service).State
 	switch {
+	case isServer && (state == swarm.UpdateStateUpdating || state == swarm.UpdateStateRollbackStarted): // the leader has yet to judge the exit
+		return Outcome{Result: satl.ResultPending, Text: count(desired, desired) + " exited"}
 	case d == nil:
 	case d.State.Broken() && d.Problem != nil && d.Problem.Kind == satl.Exits && slices.ContainsFunc(s.Tasks, blamed):
 		return Outcome{Result: satl.ResultFailed, Text: "it does not keep running"}

@@ -70,6 +70,7 @@ func TestOutcomes(t *testing.T) {
 	hasExited := func(s *Sight) { s.Tasks = append(s.Tasks, tasks(earlier, "complete")...) }
 	accepted := func(s *Sight) { s.Service.UpdateStatus = &swarm.UpdateStatus{State: "completed", CompletedAt: &now} }
 	reportedSince := func(s *Sight) { s.Tasks[0].CreatedAt, s.Tasks[0].Status.Timestamp = earlier, now.Add(time.Millisecond) }
+	publishes := func(s *Sight) { s.Service.Endpoint.Ports = []swarm.PortConfig{{PublishedPort: 8080}} }
 	restores := func(s *Sight) { s.Restores, s.Service.UpdateStatus.CompletedAt = true, &now }
 	scaledDown := func(s *Sight) {
 		unchanged(s)
@@ -129,6 +130,7 @@ func TestOutcomes(t *testing.T) {
 		"ended, and not yet diagnosed":       {edits{once, have("complete", "complete")}, satl.ResultPending},
 		"ended, which is its problem":        {edits{once, have("complete", "complete"), noneDesired, problem(satl.Exits)}, satl.ResultFailed},
 		"ended, which has paused its update": {edits{once, have("complete", "complete"), update("paused", "update paused due to")}, satl.ResultFailed},
+		"a server has exited in its update":  {edits{once, have("complete", "complete"), noneDesired, publishes, update("updating", "")}, satl.ResultPending},
 		"must end, and has":                  {edits{once, have("complete", "complete"), func(s *Sight) { s.ToEnd = true }}, satl.ResultCompleted},
 		"must end, and still runs":           {edits{once, func(s *Sight) { s.ToEnd = true }}, satl.ResultPending},
 		"must end, and has no replica":       {edits{once, have(), func(s *Sight) { s.ToEnd, s.Service.Spec.Mode.Replicated.Replicas = true, new(uint64) }}, satl.ResultServing},
