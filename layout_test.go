@@ -24,7 +24,6 @@ import (
 // only packages of lower layers. Packages on one line do not import each other.
 var layers = [][]string{
 	{"cmd/satld", "cmd/satl", "cmd/satl-init"},
-	{"api/wire", "apps", "dns", "events", "forward", "mesh", "nft", "platform", "redirect"}, // aliases under former paths
 	{"api"},
 	{
 		"api/internal/builds", "api/internal/containers", "api/internal/images", "api/internal/logs", "api/internal/networks", "api/internal/nodes", "api/internal/oneoffs", "api/internal/processes",

@@ -97,11 +97,11 @@ func TestSatldFlags(t *testing.T) {
 }
 
 // configKeys returns a line of TOML for each key that the structs of cmd/satld declare.
-func configKeys(p *platform) (lines []string) {
+func configKeys(daemon *types.Package) (lines []string) {
 	var add func(prefix string, s *types.Struct)
 	add = func(prefix string, s *types.Struct) {
 		for i := range s.NumFields() {
-			key, typ := reflect.StructTag(s.Tag(i)).Get("toml"), strings.TrimPrefix(typeText(s.Field(i).Type()), "*")
+			key, typ := reflect.StructTag(s.Tag(i)).Get("toml"), strings.TrimPrefix(s.Field(i).Type().String(), "*")
 			switch table, isTable := s.Field(i).Type().Underlying().(*types.Struct); {
 			case key == "" || key == "-":
 			case isTable:
@@ -120,7 +120,7 @@ func configKeys(p *platform) (lines []string) {
 		}
 	}
 	for _, name := range []string{"Config", "satlKeys"} {
-		if obj := p.packages["satld/cmd/satld"].Scope().Lookup(name); obj != nil {
+		if obj := daemon.Scope().Lookup(name); obj != nil {
 			add("", obj.Type().Underlying().(*types.Struct))
 		}
 	}

@@ -93,11 +93,7 @@ func writeList(t *testing.T, dir, kind string, entries []string) {
 func recorded(t *testing.T, kind string) (entries []string) {
 	t.Helper()
 	for _, dir := range releases(t) {
-		file := filepath.Join(dir, kind+".txt")
-		if _, err := os.Stat(file); kind == "go" && os.IsNotExist(err) {
-			continue // releases from 0.7.0 on do not promise their Go names
-		}
-		list := readList(t, file)
+		list := readList(t, filepath.Join(dir, kind+".txt"))
 		if len(list) == 0 {
 			t.Fatalf("%s has no %s", dir, kind)
 		}
@@ -108,7 +104,7 @@ func recorded(t *testing.T, kind string) (entries []string) {
 }
 
 // compare reports the entries of the releases that this tree does not have, unless a file such as
-// testdata/changed-go.txt explains them. control is an entry that must be found missing.
+// testdata/changed-fields.txt explains them. control is an entry that must be found missing.
 func compare(t *testing.T, kind, control string, has func(entry string) bool) {
 	t.Helper()
 	if has(control) {

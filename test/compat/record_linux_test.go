@@ -23,7 +23,7 @@ func TestRecord(t *testing.T) {
 
 	t.Run("source", func(t *testing.T) {
 		writeList(t, dir, "labels", s.labels())
-		keys := configKeys(s.platforms(t)[0])
+		keys := configKeys(s.declarations(t, "satld/cmd/satld"))
 		for _, line := range keys {
 			if !readsKey(t, bin, line) {
 				t.Errorf("the release cannot read %s", line)

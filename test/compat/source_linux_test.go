@@ -110,42 +110,35 @@ func (s *source) dependencies(t *testing.T) types.Importer {
 	return importer.ForCompiler(s.fset, "gc", func(p string) (io.ReadCloser, error) { return os.Open(exports[p]) })
 }
 
-// platform holds the declarations of a source for one operating system.
-type platform struct {
+// declarations returns what a package of s declares on Linux.
+func (s *source) declarations(t *testing.T, name string) *types.Package {
+	t.Helper()
+	c := &checker{s, s.dependencies(t), make(map[string]*types.Package)}
+	pkg, err := c.Import(name)
+	check(t, err)
+	return pkg
+}
+
+// checker checks the types of a source's packages, each once.
+type checker struct {
 	*source
-	goos     string
 	external types.Importer
 	packages map[string]*types.Package
 }
 
-// platforms returns the declarations for Linux and for FreeBSD.
-func (s *source) platforms(t *testing.T) (all []*platform) {
-	t.Helper()
-	external := s.dependencies(t)
-	for _, goos := range []string{"linux", "freebsd"} {
-		p := &platform{s, goos, external, make(map[string]*types.Package)}
-		for pkg := range s.files {
-			_, err := p.Import(pkg)
-			check(t, err)
-		}
-		all = append(all, p)
-	}
-	return all
-}
-
 // Import implements types.Importer.
-func (p *platform) Import(name string) (*types.Package, error) {
-	if p.files[name] == nil {
-		return p.external.Import(name)
+func (c *checker) Import(name string) (*types.Package, error) {
+	if c.files[name] == nil {
+		return c.external.Import(name)
 	}
-	if pkg := p.packages[name]; pkg != nil {
+	if pkg := c.packages[name]; pkg != nil {
 		return pkg, nil
 	}
 	target := build.Default
-	target.GOOS, target.GOARCH, target.CgoEnabled = p.goos, "amd64", false
+	target.GOARCH, target.CgoEnabled = "amd64", false
 	var files []*ast.File
-	for _, file := range p.files[name] {
-		ok, err := target.MatchFile(filepath.Split(p.fset.File(file.Pos()).Name()))
+	for _, file := range c.files[name] {
+		ok, err := target.MatchFile(filepath.Split(c.fset.File(file.Pos()).Name()))
 		if err != nil {
 			return nil, err
 		}
@@ -153,12 +146,11 @@ func (p *platform) Import(name string) (*types.Package, error) {
 			files = append(files, file)
 		}
 	}
-	config := types.Config{Importer: p, IgnoreFuncBodies: true, Error: func(error) {}}
-	pkg, err := config.Check(name, p.fset, files, nil)
-	// Dependencies are compiled for Linux, so they lack some names of FreeBSD.
-	if err != nil && p.goos == "linux" {
+	config := types.Config{Importer: c, IgnoreFuncBodies: true}
+	pkg, err := config.Check(name, c.fset, files, nil)
+	if err != nil {
 		return nil, fmt.Errorf("check the types of %s: %w", name, err)
 	}
-	p.packages[name] = pkg
+	c.packages[name] = pkg
 	return pkg, nil
 }
