@@ -65,9 +65,6 @@ type Images interface {
 	Pin(ref string) (pinned string, ok bool)
 }
 
-// Networks manages the bridges of this node.
-type Networks interface{ networkops.Bridges }
-
 // Volumes has the volumes of this node. Errors have the types of containerd/errdefs.
 type Volumes interface{ volumes.Backend }
 

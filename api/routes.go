@@ -30,17 +30,19 @@ import (
 	"satld/api/internal/trials"
 	"satld/api/internal/volumes"
 	"satld/cluster/access"
+	"satld/cluster/imagecopy"
 	"satld/cluster/imageops"
 	"satld/cluster/networkops"
 	"satld/cluster/objects"
 	"satld/cluster/swarmops"
+	"satld/cluster/volumeops"
 	"satld/internal/model/diskspace"
 	"satld/internal/util/fault"
 )
 
 // routes mounts the handlers of all resources. It returns the handler for clients, and that for the
-// requests that managers forward to this node. It gives the notifier and the watcher their source of diagnoses.
-func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher) (clients, forwarded http.Handler) {
+// requests of managers to this node. It gives the notifier and the watcher their source of diagnoses.
+func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher) (clients, managers http.Handler) {
 	c, log, events := cfg.Cluster, cfg.Logger, cfg.Events
 	gate := access.Gate{Cluster: c, LoadTimeout: cfg.ReadyTimeout, LeaderTimeout: cfg.LeaderTimeout}
 	joiner := networkops.Joiner{Catalog: cfg.NetworkOps.Catalog, Gate: gate}
@@ -113,10 +115,21 @@ func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher)
 	filters.NodeRoutes(node)
 	networkUsers.NodeRoutes(node)
 	if cfg.Metrics == nil {
-		return r, node
+		return r, nodeAPI(cfg, node)
 	}
 	cfg.Metrics.MustRegister(sys, mon, notifier)
-	return system.CountRequests(cfg.Metrics, r), node
+	return system.CountRequests(cfg.Metrics, r), nodeAPI(cfg, node)
+}
+
+// nodeAPI adds the operations on images and volumes to the requests of clients that managers forward.
+func nodeAPI(cfg Config, forwarded http.Handler) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/", forwarded)
+	mux.Handle(imagecopy.Prefix, &imagecopy.Handler{Images: cfg.Images})
+	mux.Handle(volumeops.Prefix, &volumeops.Handler{
+		Volumes: volumeops.Local{Store: cfg.Volumes}, Users: cfg.VolumeCatalog.Users, Image: cfg.Containers.EnsureImage,
+	})
+	return mux
 }
 
 // unsupportedRoutes refuses features of Docker that satld lacks, and says why.

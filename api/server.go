@@ -58,13 +58,11 @@ type Config struct {
 	Cluster    Cluster
 	Containers Containers
 	Images     Images
-	Networks   Networks
 	Volumes    Volumes
 	Builder    Builder
 	Events     *events.Log // nil is a new log
 
-	// The parts that the caller also runs, or serves to other nodes. New makes each that is nil, for
-	// Run, CopyImage and NodeAPI.
+	// The parts below the API. The caller runs NetworkOps.
 	NetworkOps    *networkops.Operator
 	VolumeOps     *volumeops.Operator
 	VolumeCatalog *volumeops.Catalog
@@ -122,11 +120,8 @@ type Config struct {
 
 	EngineVersion string // what /version and /info report in place of Version; "" is Version
 
-	Root     string // the state directory, absolute
-	NodeName string // "" is the hostname
-	// NetworkName is the name of the node's own default network, which is also
-	// called "bridge" as in Docker; "" is "satl0".
-	NetworkName string
+	Root        string       // the state directory, absolute
+	NodeName    string       // "" is the hostname
 	NetworkPool netip.Prefix // of the node's own networks
 	Runtime     string       // the OCI runtime, by name or path: "runc", "ocijail"
 	Redirect    string       // name of the redirector: "nft", "pf", "off"
@@ -149,26 +144,24 @@ type Config struct {
 
 // Server serves the API. It is safe for concurrent use.
 type Server struct {
-	cfg                Config
-	handler, forwarded http.Handler
-	notifier           *notify.Notifier
-	watcher            *deploywatch.Watcher
+	cfg              Config
+	handler, nodeAPI http.Handler
+	notifier         *notify.Notifier
+	watcher          *deploywatch.Watcher
 }
 
 // New returns a server. Serve makes it listen.
 func New(cfg Config) *Server {
 	cfg.setDefaults()
-	cfg.makeParts()
 	s := &Server{cfg: cfg}
 	s.notifier = &notify.Notifier{Cluster: cfg.Cluster, NodeName: cfg.NodeName, StateDir: cfg.Root, Boot: platform.BootID(), Transport: cfg.Webhooks, Log: cfg.Logger}
 	s.watcher = &deploywatch.Watcher{Cluster: cfg.Cluster, Log: cfg.Logger}
-	s.handler, s.forwarded = routes(cfg, s.notifier, s.watcher)
+	s.handler, s.nodeAPI = routes(cfg, s.notifier, s.watcher)
 	return s
 }
 
 func (cfg *Config) setDefaults() {
 	cfg.Version = cmp.Or(cfg.Version, "dev")
-	cfg.NetworkName = cmp.Or(cfg.NetworkName, "satl0")
 	cfg.ReadyTimeout = cmp.Or(cfg.ReadyTimeout, defaultReadyTimeout)
 	cfg.LeaderTimeout = cmp.Or(cfg.LeaderTimeout, defaultLeaderTimeout)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
@@ -204,17 +197,16 @@ func (s *Server) LocalHealth(serviceID string) []satl.TaskHealth {
 	return services.LocalHealth(s.cfg.Containers.List(), serviceID)
 }
 
-// Notify sends the cluster's notifications and heartbeats until ctx is done.
-// It also carries out deploys, because programs that embed an earlier Server start no other loop.
-func (s *Server) Notify(ctx context.Context) error {
+// Run carries out deploys, and sends the cluster's notifications and heartbeats, until ctx is done.
+func (s *Server) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.notifier.Run(ctx) })
 	g.Go(func() error { return s.watcher.Run(ctx) })
 	return g.Wait()
 }
 
-// Forwarded returns the handler for the requests of clients that managers forward to this node.
-func (s *Server) Forwarded() http.Handler { return s.forwarded }
+// NodeAPI returns the handler for the requests of managers, see cluster.Config.NodeAPI.
+func (s *Server) NodeAPI() http.Handler { return s.nodeAPI }
 
 // Ruleset is the operator's part of the packet filter.
 type Ruleset = routing.Ruleset

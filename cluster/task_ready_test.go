@@ -12,6 +12,8 @@ import (
 	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/swarmspec"
 )
 
 // updateRecorder is a fake executor that records the updates of its controllers.
@@ -34,7 +36,7 @@ type recordedController struct {
 func (c recordedController) Update(_ context.Context, t *api.Task) error {
 	c.r.mu.Lock()
 	defer c.r.mu.Unlock()
-	c.r.ready[t.ID] = Ready(t.Annotations)
+	c.r.ready[t.ID] = swarmspec.Ready(t.Annotations)
 	return nil
 }
 
@@ -59,7 +61,7 @@ func TestTaskReady(t *testing.T) {
 			return ""
 		})
 		now := awaitLive(t, n, web.ID, 1)[0]
-		if now.ID != task.ID || Ready(now.Annotations) != ready {
+		if now.ID != task.ID || swarmspec.Ready(now.Annotations) != ready {
 			t.Errorf("%+v", now)
 		}
 	}

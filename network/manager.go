@@ -21,6 +21,12 @@ import (
 	"satld/internal/host/command"
 )
 
+// DefaultName is the default of Config.Name.
+const DefaultName = "satl0"
+
+// DefaultPool is the pool of a new node, unless it is in use on the host.
+var DefaultPool = netip.MustParsePrefix("10.88.0.0/16")
+
 // Config configures a Manager.
 type Config struct {
 	StateDir string       // the daemon's; this package uses StateDir/network

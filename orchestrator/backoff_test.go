@@ -44,7 +44,7 @@ func TestBackoffDoublesAndResets(t *testing.T) {
 	simulate(t, 1, func(s *sim) {
 		s.create(simSpec(1, withRestarts(0, 10, 0)))
 		s.awaitServing("v1", 1)
-		s.change(labels(LabelMaxDelay, "4m", LabelResetAfter, "2m")) // applies to the running task
+		s.change(labels(restart.LabelMaxDelay, "4m", restart.LabelResetAfter, "2m")) // applies to the running task
 		time.Sleep(time.Second)
 		expect := func(seconds int, says string) {
 			t.Helper()
@@ -68,7 +68,7 @@ func TestBackoffDoublesAndResets(t *testing.T) {
 }
 
 func TestBackoffSpreadsTasks(t *testing.T) {
-	p := restart.Policy{Delay: time.Second, Backoff: Backoff{Max: 100 * time.Second}}
+	p := restart.Policy{Delay: time.Second, Backoff: restart.Backoff{Max: 100 * time.Second}}
 	fifths := map[time.Duration]int{}
 	for range 1000 {
 		id := snapshot.New(View{Service: serviceOf(1)}, epoch).NewTask(snapshot.Key{}).ID
@@ -85,7 +85,7 @@ const excuse = "; not counted: requires db, which has no serving task"
 
 func TestExcusedFailuresSpendNothing(t *testing.T) {
 	simulate(t, 1, func(s *sim) {
-		s.create(simSpec(1, func(spec *api.ServiceSpec) { withRestarts(1, 2, 0)(spec); labels(LabelMaxDelay, "1m")(spec) }))
+		s.create(simSpec(1, func(spec *api.ServiceSpec) { withRestarts(1, 2, 0)(spec); labels(restart.LabelMaxDelay, "1m")(spec) }))
 		s.failAndWait("task: non-zero exit (1)") // the whole budget
 		for range 5 {
 			if got, _ := s.failAndWait("task: non-zero exit (1)" + excuse); got > 2200*time.Millisecond {
@@ -143,7 +143,7 @@ func TestPresetBackoffIsForFailures(t *testing.T) {
 	} {
 		simulate(t, 1, func(s *sim) {
 			s.setScript(c.script)
-			s.create(simSpec(1, labels(LabelMaxDelay, "1m", facts.LabelFilled, c.filled)))
+			s.create(simSpec(1, labels(restart.LabelMaxDelay, "1m", facts.LabelFilled, c.filled)))
 			took := s.await(time.Hour, "ten runs", func() bool { return s.watch.made(1) > 10 })
 			if slowed := took > 10*23*time.Second; slowed != c.slowed {
 				t.Errorf("%s: ten runs took %v", name, took)

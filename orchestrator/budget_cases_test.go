@@ -45,7 +45,7 @@ func TestTally(t *testing.T) {
 		t.Errorf("without a window: got %d attempts", p.Max)
 	}
 	p := policy(5000, 60)
-	if p.Max != MaxWindowed {
+	if p.Max != restart.MaxWindowed {
 		t.Errorf("with a window: got %d attempts", p.Max)
 	}
 	for _, without := range []struct{ attempts, window int }{{0, 60}, {3, 0}, {0, 0}} {
@@ -64,13 +64,13 @@ func TestTally(t *testing.T) {
 		}
 	}
 	var many restart.Tally
-	for i := range MaxWindowed + 1 {
+	for i := range restart.MaxWindowed + 1 {
 		many = many.Plus(p, epoch.Add(time.Duration(i)))
-		if i < MaxWindowed && len(many.Times) != i+1 {
+		if i < restart.MaxWindowed && len(many.Times) != i+1 {
 			t.Fatalf("%d times are kept after %d failures", len(many.Times), i+1)
 		}
 	}
-	if len(many.Times) != MaxWindowed || many.Times[0] != epoch.Add(1) || !many.Exhausted(p, epoch.Add(MaxWindowed)) {
+	if len(many.Times) != restart.MaxWindowed || many.Times[0] != epoch.Add(1) || !many.Exhausted(p, epoch.Add(restart.MaxWindowed)) {
 		t.Errorf("%d times are kept, the first is %v", len(many.Times), many.Times[0])
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"satld/internal/model/depends"
 	"satld/internal/model/facts"
 	"satld/internal/model/replica"
+	"satld/internal/model/restart"
 	"satld/internal/model/revision"
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
@@ -97,7 +98,7 @@ func lasted(t *api.Task) bool {
 // planLabels keeps healthcheck.LiveLabels, the back-off, the dependencies and the facts up to date in running tasks, whose
 // copy of them counts. It usually leaves starting tasks for later, because an update interrupts their start.
 func planLabels(s *snapshot.Snapshot) (intents []intent.Intent) {
-	want, ofAll := s.WithDefaults(s.Service.Spec.Annotations.Labels), append(healthcheck.LiveLabels(), LabelMaxDelay, LabelResetAfter)
+	want, ofAll := s.WithDefaults(s.Service.Spec.Annotations.Labels), append(healthcheck.LiveLabels(), restart.LabelMaxDelay, restart.LabelResetAfter)
 	ofCurrent := append(slices.Clone(ofAll), depends.LabelCompose, facts.Label)
 	for _, t := range s.Live {
 		liveLabels := ofCurrent

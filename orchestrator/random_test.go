@@ -14,6 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/reason"
+	"satld/internal/model/restart"
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
@@ -80,7 +81,7 @@ func randomSpec(rng *rand.Rand) api.ServiceSpec {
 			withVolume(spec)
 		}
 		if rng.IntN(3) == 0 && spec.Task.Restart.Delay.Seconds > 0 {
-			labels(LabelMaxDelay, "30s", LabelResetAfter, "10s")(spec)
+			labels(restart.LabelMaxDelay, "30s", restart.LabelResetAfter, "10s")(spec)
 		}
 		if rng.IntN(5) < 2 {
 			randomCanaries(rng)(spec)

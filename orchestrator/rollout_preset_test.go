@@ -25,7 +25,7 @@ const (
 // presetSpec returns a spec as the preset fills it in, with further changes, which may be nil.
 func presetSpec(replicas uint64, changes ...func(*api.ServiceSpec)) api.ServiceSpec {
 	filled := (facts.MaxDelay | facts.UpdateOrder | facts.FailureAction).String()
-	spec := simSpec(replicas, labels(preset.Label, preset.Production, facts.LabelFilled, filled, LabelMaxDelay, "1m"))
+	spec := simSpec(replicas, labels(preset.Label, preset.Production, facts.LabelFilled, filled, restart.LabelMaxDelay, "1m"))
 	spec.Update.Order, spec.Update.FailureAction = api.UpdateConfig_START_FIRST, api.UpdateConfig_ROLLBACK
 	spec.Update.Monitor = gogotypes.DurationProto(15 * time.Second)
 	for _, change := range changes {

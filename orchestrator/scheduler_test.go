@@ -23,7 +23,7 @@ func TestSchedulerDoesNotWait(t *testing.T) {
 		defer s.Close()
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
-		go func() { ended <- RunScheduler(ctx, s) }()
+		go func() { ended <- Schedule(ctx, s, noDeploys) }()
 		write := func(f func(store.Tx) error) {
 			t.Helper()
 			if err := s.Update(f); err != nil {
@@ -102,3 +102,5 @@ func TestReplacedWaitingTaskEnds(t *testing.T) {
 		s.await(time.Minute, "the first task has ended", func() bool { return slices.ContainsFunc(s.tasks(), ended) })
 	})
 }
+
+func noDeploys(store.ReadTx, string) (string, []*api.ServiceSpec) { return "", nil }

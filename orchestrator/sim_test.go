@@ -141,7 +141,7 @@ func (s *sim) simLogger() *slog.Logger {
 func (s *sim) startOrchestrator() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var parts sync.WaitGroup
-	parts.Go(func() { RunScheduler(ctx, s.store) })
+	parts.Go(func() { Schedule(ctx, s.store, noDeploys) })
 	o := New(s.store, "", s.simLogger())
 	o.Liveness = liveness.NewChecker(&s.lost)
 	o.period = cmp.Or(s.period, o.period)

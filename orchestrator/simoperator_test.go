@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/traits"
 	"satld/orchestrator/internal/view"
 )
 
@@ -123,7 +124,7 @@ func (s *sim) hold(node string) {
 	}
 	s.mu.Unlock()
 	for _, x := range s.tasks() {
-		if node == "" || x.NodeID != node || len(VolumeMounts(&x.Spec)) == 0 || ended(x) {
+		if node == "" || x.NodeID != node || !hasVolume(x) || ended(x) {
 			continue
 		}
 		s.mu.Lock()
@@ -143,7 +144,11 @@ func (s *sim) hold(node string) {
 func (s *sim) waits(t *api.Task) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.held[t.Slot] && len(VolumeMounts(&t.Spec)) > 0
+	return s.held[t.Slot] && hasVolume(t)
+}
+
+func hasVolume(t *api.Task) bool {
+	return len(traits.Describe(traits.FromTemplate(&t.Spec), traits.Seen{}).Volumes()) > 0
 }
 
 // withVolume gives the service a volume.

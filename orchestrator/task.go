@@ -118,9 +118,6 @@ func DelayText(t *api.Task, now time.Time) string {
 	return fmt.Sprintf("%s, %s in %v", what, then, (left + time.Second - 1).Truncate(time.Second))
 }
 
-// VolumeMounts returns the mounts of a task that need data on its node.
-func VolumeMounts(spec *api.TaskSpec) []api.Mount { return swarmspec.VolumeMounts(spec) }
-
 // DataName returns the name of a task's volume or directory for messages: "volume data" or "directory /srv/data".
 func DataName(name string) string {
 	if path.IsAbs(name) {

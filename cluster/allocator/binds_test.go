@@ -15,6 +15,7 @@ import (
 	"satld/cluster/internal/volumestate"
 	"satld/internal/host/hostdir"
 	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
 	"satld/swarmspec"
 )
 
@@ -110,7 +111,7 @@ func (s *bindSite) expect(t *testing.T, task *api.Task, want string) {
 		got = task.Status.Err
 	case task.Status.State == api.TaskStateNew:
 		got = "later"
-	case swarmspec.HasData(task) && volumeNode(task) != "":
+	case traits.OfTask(task).Pinned() && volumeNode(task) != "":
 		got = "stays on " + volumeNode(task)
 	case volumeNode(task) != "":
 		got = "runs on " + volumeNode(task)
@@ -282,7 +283,7 @@ func TestNewDirectoryIsCreatedOnce(t *testing.T) {
 func TestDirectoryOnEarlierRelease(t *testing.T) {
 	s := newBindSite()
 	old := s.running(s.db, "n2")
-	if got := s.after(old); !swarmspec.HasData(got) || got.Spec.String() != old.Spec.String() {
+	if got := s.after(old); !traits.OfTask(got).Pinned() || got.Spec.String() != old.Spec.String() {
 		t.Errorf("the running task becomes %v", got)
 	}
 	s.expect(t, s.task(s.db, 1), "stays on n2")

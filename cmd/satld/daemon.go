@@ -114,7 +114,6 @@ type served struct {
 	*api.Server
 	networks *networkops.Operator
 	copier   *imagecopy.Copier
-	nodeAPI  *http.ServeMux // for the requests of managers
 }
 
 // runDaemon runs satld until ctx ends. It leaves tasks, redirects and NAT in
@@ -304,7 +303,7 @@ func (d *daemon) openCluster(ctx context.Context) error {
 				http.Error(w, "this node is starting: try again", http.StatusServiceUnavailable)
 				return
 			}
-			server.nodeAPI.ServeHTTP(w, r)
+			server.NodeAPI().ServeHTTP(w, r)
 		}),
 		CopyImage: func(ctx context.Context, nodeID, ref string) error {
 			server := d.api.Load()
@@ -339,29 +338,24 @@ func (d *daemon) openAPI() {
 	})
 	d.ports = &porthealth.Checker{OutOfService: d.exec.OutOfService, Endpoints: d.portEndpoints}
 	d.shutdown = &shutdown.Node{Containers: d.exec, Cluster: c, Connections: d.openConnections, Log: d.log}
-	s := &served{
-		networks: networkops.New(c, d.networks, d.exec, d.cfg.NetworkName, d.log), copier: imagecopy.New(c, d.log), nodeAPI: http.NewServeMux(),
-	}
+	s := &served{networks: networkops.New(c, d.networks, d.exec, d.cfg.NetworkName, d.log), copier: imagecopy.New(c, d.log)}
 	volumes := &volumeops.Catalog{Cluster: c, Volumes: d.volumes, Containers: d.exec, NodeName: d.hostname, Log: d.log}
 	s.Server = api.New(api.Config{
 		Routes: d.traffic, Ruleset: d.host.ruleset(),
 		NetworkOps: s.networks, VolumeOps: &volumeops.Operator{Cluster: c, CopyImage: s.copier.Copy}, VolumeCatalog: volumes,
-		Apps: d.apps, Cluster: c, Containers: d.exec, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Events: d.events,
+		Apps: d.apps, Cluster: c, Containers: d.exec, Images: d.host.images, Volumes: d.volumes, Events: d.events,
 		Builder: d.builder, ImageUse: d.imageUse, Registries: d.host.registries, Ports: d.ports, Shutdown: d.shutDown, ShutdownProgress: d.shutdownProgress, Reload: d.reloader.request,
 		TrafficStatus: func() string { return d.host.trafficStatus(d.traffic) }, Warnings: d.warnings, FilterProblem: d.host.filterProblem,
 		SecurityOptions: d.host.runtime.SecurityOptions(), Observed: c.Verdict, Choice: d.traffic.Choice, Evidence: d.exec.Evidence, TryProbes: d.exec.TryProbes,
 		CreateOneOff: d.exec.CreateOneOff, GrantAddress: c.GrantAddress, OverrideStop: d.exec.OverrideStop,
 		Version: version, EngineVersion: d.cfg.EngineVersion, Commit: cmp.Or(commit, release.Commit()), Root: d.cfg.StateDir, NodeName: d.hostname,
-		NetworkName: d.cfg.NetworkName, NetworkPool: d.host.networks.Pools().Network, Runtime: d.cfg.Runtime, Redirect: d.cfg.Redirect,
+		NetworkPool: d.host.networks.Pools().Network, Runtime: d.cfg.Runtime, Redirect: d.cfg.Redirect,
 		Debug: d.cfg.LogLevel == "debug", Metrics: d.metrics, History: &d.history, Deploys: &d.deploys, Logger: d.log,
 		PeerHealth: func(ctx context.Context, nodeID, serviceID string) (health []satl.TaskHealth, err error) {
 			err = c.AskHealth(ctx, nodeID, serviceID, &health)
 			return health, err
 		},
 	})
-	s.nodeAPI.Handle("/", s.Forwarded())
-	s.nodeAPI.Handle(imagecopy.Prefix, &imagecopy.Handler{Images: d.host.images})
-	s.nodeAPI.Handle(volumeops.Prefix, &volumeops.Handler{Volumes: volumeops.Local{Store: d.volumes}, Users: volumes.Users, Image: d.exec.EnsureImage})
 	d.api.Store(s)
 }
 
@@ -418,7 +412,7 @@ func (d *daemon) run(ctx context.Context) error {
 	})
 	upper.Go(func() error { return d.history.Run(upperCtx, d.exec, d.log) })
 	upper.Go(func() error { return d.deploys.Run(upperCtx, d.cluster.Load()) })
-	upper.Go(func() error { return d.api.Load().Notify(upperCtx) })
+	upper.Go(func() error { return d.api.Load().Run(upperCtx) })
 	upper.Go(func() error { return d.api.Load().ServeSocket(upperCtx, d.socket) })
 
 	d.logStarted()

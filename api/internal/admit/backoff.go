@@ -8,6 +8,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
+	"satld/internal/model/restart"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
 )
@@ -24,11 +25,11 @@ func checkBackoff(value string) string {
 
 // admitBackoff refuses a back-off that the restart policy leaves without effect.
 func admitBackoff(spec *swarm.ServiceSpec) error {
-	const name = orchestrator.LabelMaxDelay
-	limit, p, delay := orchestrator.BackoffOf(spec.Labels).Max, spec.TaskTemplate.RestartPolicy, RestartDelay(spec)
+	const name = restart.LabelMaxDelay
+	limit, p, delay := restart.BackoffOf(spec.Labels).Max, spec.TaskTemplate.RestartPolicy, RestartDelay(spec)
 	switch {
-	case limit == 0 && spec.Labels[orchestrator.LabelResetAfter] != "":
-		return fault.Invalid("label %s needs %s", orchestrator.LabelResetAfter, name)
+	case limit == 0 && spec.Labels[restart.LabelResetAfter] != "":
+		return fault.Invalid("label %s needs %s", restart.LabelResetAfter, name)
 	case limit == 0:
 	case hasJobMode(spec):
 		return fault.Invalid("label %s requires mode replicated or global", name)
@@ -52,7 +53,7 @@ func RestartDelay(spec *swarm.ServiceSpec) time.Duration {
 
 // backoffWarning warns if the growing delays before the last attempt do not fit into the budget's window.
 func backoffWarning(spec *swarm.ServiceSpec, attempts uint64, window time.Duration) string {
-	backoff, first := orchestrator.BackoffOf(spec.Labels), RestartDelay(spec)
+	backoff, first := restart.BackoffOf(spec.Labels), RestartDelay(spec)
 	var sum time.Duration
 	for failures := range attempts {
 		sum += backoff.Delay(first, failures)
@@ -61,5 +62,5 @@ func backoffWarning(spec *swarm.ServiceSpec, attempts uint64, window time.Durati
 		return ""
 	}
 	return fmt.Sprintf("service %s: restart window %v is not longer than the %v that %d attempts take with %s: %s",
-		spec.Name, window, sum, attempts, orchestrator.LabelMaxDelay, windowAdvice(spec))
+		spec.Name, window, sum, attempts, restart.LabelMaxDelay, windowAdvice(spec))
 }

@@ -18,6 +18,7 @@ import (
 	"satld/internal/model/portaddr"
 	"satld/internal/model/preset"
 	"satld/internal/model/replica"
+	"satld/internal/model/restart"
 	"satld/internal/model/taskopts"
 	"satld/internal/model/volumeapi"
 	"satld/orchestrator"
@@ -50,8 +51,8 @@ func TestDocsListTheLabels(t *testing.T) {
 			{healthcheck.LabelKeepConnections, "true", "a task that is taken out of traffic keeps its [open connections and its address](health/broken-tasks.md#open-connections)"},
 			{healthcheck.LabelReplaceParallelism, "1", "how many unhealthy tasks are [replaced](health/replacement.md) at a time; unset: no limit. But if the service has the preset or fails open, the default is half the number of serving tasks, and at least 1"},
 			{healthcheck.LabelRequires, "db,cache", "failures [do not count](health/required-services.md) while one of these services is down. It also works as a container label"},
-			{orchestrator.LabelMaxDelay, "5m", "the restart delay [doubles](health/replacement.md) with each failure in a row, up to this time, which can be at most " + display.Duration(maxBackoff)},
-			{orchestrator.LabelResetAfter, "2m", "how long a task must run before the restart delay returns to its first value; unset: " + display.Duration(orchestrator.DefaultResetAfter)},
+			{restart.LabelMaxDelay, "5m", "the restart delay [doubles](health/replacement.md) with each failure in a row, up to this time, which can be at most " + display.Duration(maxBackoff)},
+			{restart.LabelResetAfter, "2m", "how long a task must run before the restart delay returns to its first value; unset: " + display.Duration(restart.DefaultResetAfter)},
 			{healthcheck.LabelNotReady, "true", "the service's names [also lead to starting and unhealthy tasks](dns.md#peers-that-must-meet-before-they-are-healthy), for clusters whose members must find each other first"},
 			{allocator.LabelNameVIP, "true", "the name resolves to the [virtual IP](addresses.md#virtual-ips)"},
 			{portaddr.Label, "127.0.0.1:5432:5432", "publishes these ports, separated by commas, [only on their addresses](addresses.md#ports-on-one-address); a change replaces the tasks"},

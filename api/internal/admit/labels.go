@@ -26,6 +26,7 @@ import (
 	"satld/internal/model/jobrun"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/preset"
+	"satld/internal/model/restart"
 	"satld/internal/model/taskopts"
 	"satld/internal/model/traits"
 	"satld/internal/model/volumeapi"
@@ -45,7 +46,7 @@ const jailPrefix = "satl.jail."
 
 // ownPrefixes are the prefixes of satld's labels. Unknown labels with such a prefix
 // are refused.
-var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.bind.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", orchestrator.LabelOverdue, jobrun.LabelTimeout, orchestrator.LabelMaxDelay, orchestrator.LabelResetAfter, platform.ImageLabel, jailPrefix, preset.Label, taskopts.Label, volumeapi.LabelShared}
+var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.bind.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", orchestrator.LabelOverdue, jobrun.LabelTimeout, restart.LabelMaxDelay, restart.LabelResetAfter, platform.ImageLabel, jailPrefix, preset.Label, taskopts.Label, volumeapi.LabelShared}
 
 // serviceLabels maps each label of services to a function that returns what is wrong
 // with its value ("must be ..."), or "". Packages healthcheck and jail check the labels
@@ -77,8 +78,8 @@ var serviceLabels = map[string]func(value string) string{
 	swarmspec.LabelCanaries:             checkedTogether,
 	swarmspec.LabelCanaryTraffic:        checkedTogether,
 	swarmspec.LabelPromoteAfter:         checkedTogether,
-	orchestrator.LabelMaxDelay:          checkBackoff,
-	orchestrator.LabelResetAfter:        checkBackoff,
+	restart.LabelMaxDelay:               checkBackoff,
+	restart.LabelResetAfter:             checkBackoff,
 }
 
 func checkBoolean(value string) string {

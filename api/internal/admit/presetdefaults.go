@@ -13,8 +13,8 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/facts"
 	"satld/internal/model/preset"
+	"satld/internal/model/restart"
 	"satld/internal/model/traits"
-	"satld/orchestrator"
 )
 
 const (
@@ -36,7 +36,7 @@ type presetDefault struct {
 var presetDefaults = []presetDefault{
 	{facts.Eject, clusterAllows(healthcheck.LabelEject), serviceLabel(healthcheck.LabelEject, "true")},
 	{facts.NameVIP, presetTarget.wantsVirtualIP, serviceLabel(allocator.LabelNameVIP, "true")},
-	{facts.MaxDelay, always, serviceLabel(orchestrator.LabelMaxDelay, "1m")},
+	{facts.MaxDelay, always, serviceLabel(restart.LabelMaxDelay, "1m")},
 	{facts.UpdateOrder, presetTarget.mayOverlap, choice(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).Order }, swarm.UpdateOrderStartFirst, swarm.UpdateOrderStopFirst)},
 	{facts.FailureAction, always, choice(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).FailureAction }, swarm.UpdateFailureActionRollback, swarm.UpdateFailureActionPause)},
 	{facts.UpdateMonitor, always, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.UpdateConfig).Monitor }, presetMonitor)},
@@ -91,7 +91,7 @@ func rollout(c **swarm.UpdateConfig) *swarm.UpdateConfig {
 }
 
 func serviceLabel(name, value string) setting {
-	valid := func(s *swarm.ServiceSpec) bool { return name != orchestrator.LabelMaxDelay || admitBackoff(s) == nil }
+	valid := func(s *swarm.ServiceSpec) bool { return name != restart.LabelMaxDelay || admitBackoff(s) == nil }
 	return label(func(s *swarm.ServiceSpec) *map[string]string { return &s.Labels }, name, value, valid)
 }
 

@@ -16,6 +16,7 @@ import (
 	"satld/internal/model/facts"
 	"satld/internal/model/fixedaddr"
 	"satld/internal/model/remedy"
+	"satld/internal/model/restart"
 	"satld/internal/model/traits"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -171,11 +172,11 @@ func windowWarning(spec *swarm.ServiceSpec) string {
 	if p == nil || p.MaxAttempts == nil || *p.MaxAttempts == 0 || p.Window == nil || *p.Window == 0 {
 		return ""
 	}
-	if *p.MaxAttempts > orchestrator.MaxWindowed {
+	if *p.MaxAttempts > restart.MaxWindowed {
 		return fmt.Sprintf("service %s: at most %d restart attempts are counted in a window: the limit is %d in %v, not %d",
-			spec.Name, orchestrator.MaxWindowed, orchestrator.MaxWindowed, *p.Window, *p.MaxAttempts)
+			spec.Name, restart.MaxWindowed, restart.MaxWindowed, *p.Window, *p.MaxAttempts)
 	}
-	if orchestrator.BackoffOf(spec.Labels).Max > 0 {
+	if restart.BackoffOf(spec.Labels).Max > 0 {
 		return backoffWarning(spec, *p.MaxAttempts, *p.Window)
 	}
 	delay := RestartDelay(spec)

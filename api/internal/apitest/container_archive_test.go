@@ -16,7 +16,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/executor"
-	"satld/image"
+	"satld/internal/host/fstree"
 )
 
 func TestArchive(t *testing.T) {
@@ -85,7 +85,7 @@ func TestChanges(t *testing.T) {
 	if code, _, body := f.do(t, "GET", "/containers/web/changes", ""); code != http.StatusOK || strings.TrimSpace(body) != "null" {
 		t.Errorf("no changes: status %d: %s", code, body)
 	}
-	f.containers.changed = []image.Change{{Path: "/a", Kind: image.Modified}, {Path: "/a/b", Kind: image.Added}, {Path: "/c", Kind: image.Deleted}}
+	f.containers.changed = []fstree.Change{{Path: "/a", Kind: fstree.Modified}, {Path: "/a/b", Kind: fstree.Added}, {Path: "/c", Kind: fstree.Deleted}}
 	_, _, body := f.do(t, "GET", "/containers/web/changes", "")
 	if want := `[{"Kind":0,"Path":"/a"},{"Kind":1,"Path":"/a/b"},{"Kind":2,"Path":"/c"}]`; strings.TrimSpace(body) != want {
 		t.Errorf("got %s, want %s", body, want)

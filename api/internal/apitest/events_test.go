@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"strings"
 	"testing"
@@ -204,13 +205,14 @@ func TestStoreEvent(t *testing.T) {
 	}
 }
 
-// TestRun checks that events start with the current state of the store and end with
+// TestStoreEventsFollowTheStore checks that events start with the current state of the store and end with
 // the context.
-func TestRun(t *testing.T) {
+func TestStoreEventsFollowTheStore(t *testing.T) {
 	f := newFixture(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- f.server.Run(ctx) }()
+	watcher := &storeevents.Watcher{Cluster: f.cluster, Events: f.events, Log: slog.Default()}
+	go func() { ended <- watcher.Run(ctx) }()
 	_, live, unsubscribe := f.events.Subscribe(time.Time{})
 	defer unsubscribe()
 	// Run starts watching some time after the call.

@@ -11,6 +11,7 @@ import (
 
 	"satld/executor"
 	"satld/image"
+	"satld/internal/host/fstree"
 	"satld/volume"
 )
 
@@ -20,7 +21,7 @@ type fakeFiles struct {
 	stat    func(path string) (container.PathStat, error)
 	archive func(path string, w io.Writer) error
 	extract func(path string, archive io.Reader, o executor.CopyOptions) error
-	changed []image.Change
+	changed []fstree.Change
 	commit  func(executor.CommitRequest) (string, error)
 }
 
@@ -53,7 +54,7 @@ func (f *fakeFiles) Export(_ context.Context, id string, w io.Writer) error {
 	return f.archive("", w)
 }
 
-func (f *fakeFiles) Changes(_ context.Context, id string) ([]image.Change, error) {
+func (f *fakeFiles) Changes(_ context.Context, id string) ([]fstree.Change, error) {
 	if id == "" || f.stat == nil {
 		return nil, noContainer(id)
 	}

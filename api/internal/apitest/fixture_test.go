@@ -14,7 +14,9 @@ import (
 	"testing"
 
 	engine "satld/api"
+	"satld/cluster/imagecopy"
 	"satld/cluster/networkops"
+	"satld/cluster/volumeops"
 	"satld/internal/model/events"
 	"satld/volume"
 )
@@ -43,21 +45,24 @@ func newFixture(t testing.TB, change ...func(*engine.Config)) *fixture {
 		t.Fatal(err)
 	}
 	f.containers.volumes = f.volumes
-	cfg := engine.Config{Cluster: f.cluster, Containers: f.containers, Images: f.images, Networks: f.networks, Volumes: f.volumes, Events: f.events, Builder: &fakeBuilder{},
-		Version: "0.1.0", BuildTime: "2026-11-29T00:00:00Z", Root: t.TempDir(), NodeName: "vm", NetworkName: "satl0", Runtime: "runc", Redirect: "nft"}
+	cfg := engine.Config{Cluster: f.cluster, Containers: f.containers, Images: f.images, Volumes: f.volumes, Events: f.events, Builder: &fakeBuilder{},
+		Version: "0.1.0", BuildTime: "2026-11-29T00:00:00Z", Root: t.TempDir(), NodeName: "vm", Runtime: "runc", Redirect: "nft"}
 	cfg.PortBusy = func(proto string, port uint32) bool { return f.portBusy != nil && f.portBusy(proto, port) }
 	for _, c := range change {
 		c(&cfg)
 	}
-	f.networkOps = networkops.New(cfg.Cluster, cfg.Networks, cfg.Containers, cfg.NetworkName, cmp.Or(cfg.Logger, slog.Default()))
+	log := cmp.Or(cfg.Logger, slog.Default())
+	f.networkOps = networkops.New(cfg.Cluster, f.networks, cfg.Containers, "satl0", log)
 	cfg.NetworkOps = f.networkOps
+	cfg.VolumeOps = &volumeops.Operator{Cluster: cfg.Cluster, CopyImage: imagecopy.New(cfg.Cluster, log).Copy}
+	cfg.VolumeCatalog = &volumeops.Catalog{Cluster: cfg.Cluster, Volumes: cfg.Volumes, Containers: cfg.Containers, NodeName: cfg.NodeName, Log: log}
 	f.server = engine.New(cfg)
 	f.Server = httptest.NewServer(f.server)
 	t.Cleanup(f.Close)
 	return f
 }
 
-// sweep removes the bridges of deleted networks, as Server.Run does from time to time.
+// sweep removes the bridges of deleted networks, as networkops.Operator.Run does from time to time.
 func (f *fixture) sweep(t testing.TB) { f.networkOps.Sweep(t.Context()) }
 
 // record serves a request without a connection, so that it can run in virtual time.

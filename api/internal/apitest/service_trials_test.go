@@ -162,7 +162,7 @@ func (h toHandler) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestTryProbesWaitsForProbesButNotForSilentNodes(t *testing.T) {
-	nodes := map[string]http.Handler{fakeNodeID: newFixture(t, tryingIn(time.Hour)).server.Forwarded()}
+	nodes := map[string]http.Handler{fakeNodeID: newFixture(t, tryingIn(time.Hour)).server.NodeAPI()}
 	f := newFixture(t)
 	manager := newFixture(t, func(c *engine.Config) { c.Cluster = socketless{Cluster: f.cluster, nodes: nodes} })
 	f.addNode(t, "frozen", "frozen", api.NodeStatus_READY, nil)

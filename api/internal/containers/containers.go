@@ -22,7 +22,7 @@ import (
 	"satld/cluster/networkops"
 	"satld/executor"
 	"satld/executor/execs"
-	"satld/image"
+	"satld/internal/host/fstree"
 	"satld/internal/model/events"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
@@ -71,7 +71,7 @@ type Backend interface {
 	CopyFrom(ctx context.Context, nameOrID, path string, begin func(container.PathStat) io.Writer) error
 	CopyTo(ctx context.Context, nameOrID, path string, archive io.Reader, o executor.CopyOptions) error
 	Export(ctx context.Context, nameOrID string, w io.Writer) error
-	Changes(ctx context.Context, nameOrID string) ([]image.Change, error)
+	Changes(ctx context.Context, nameOrID string) ([]fstree.Change, error)
 
 	Commit(ctx context.Context, nameOrID string, req executor.CommitRequest) (imageID string, err error)
 	// Unlink removes a link of a container (`docker rm --link CONTAINER/ALIAS`).

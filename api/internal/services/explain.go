@@ -17,7 +17,7 @@ import (
 	"satld/api/satl"
 	"satld/executor"
 	"satld/healthcheck"
-	"satld/orchestrator"
+	"satld/internal/model/restart"
 	"satld/swarmspec"
 )
 
@@ -84,7 +84,7 @@ func (h *Handler) explain(spec *swarm.ServiceSpec) (satl.Explanation, error) {
 func explainLabels(e *satl.Explanation, spec *swarm.ServiceSpec) error {
 	labels := spec.TaskTemplate.ContainerSpec.Labels
 	e.Requires = swarmspec.Required(spec.Labels, labels)
-	if backoff := orchestrator.BackoffOf(spec.Labels); backoff.Max > 0 {
+	if backoff := restart.BackoffOf(spec.Labels); backoff.Max > 0 {
 		e.Backoff = &satl.Backoff{Delay: admit.RestartDelay(spec), Max: backoff.Max, ResetAfter: backoff.ResetAfter}
 	}
 	canaries, canariesErr := swarmspec.CanariesOf(spec.Labels)

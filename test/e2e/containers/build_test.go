@@ -15,7 +15,7 @@ import (
 
 	"github.com/docker/docker/pkg/jsonmessage"
 
-	imagestore "satld/image"
+	"satld/internal/host/mounttable"
 	"satld/test/buildclient"
 	"satld/test/e2e/internal/harness"
 )
@@ -150,7 +150,7 @@ func TestBuildAfterCrash(t *testing.T) {
 		}
 	}
 	d.Start()
-	if left, err := imagestore.MountsBelow(filepath.Join(d.State, "builds")); err != nil || len(left) > 0 || buildSteps(t, d) > 0 {
+	if left, err := mounttable.MountedBelow(filepath.Join(d.State, "builds")); err != nil || len(left) > 0 || buildSteps(t, d) > 0 {
 		t.Errorf("left by the killed daemon: mounts %v, %d steps, %v", left, buildSteps(t, d), err)
 	}
 	harness.WriteFile(t, filepath.Join(dir, "Dockerfile"), "FROM app:1\nRUN echo kept > /kept\nRUN cat /kept\n")

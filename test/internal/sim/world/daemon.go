@@ -20,10 +20,15 @@ import (
 	"satld/api/apps"
 	"satld/api/satl"
 	"satld/cluster"
+	"satld/cluster/imagecopy"
+	"satld/cluster/networkops"
+	"satld/cluster/storeevents"
+	"satld/cluster/volumeops"
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/model/events"
 	"satld/internal/util/loop"
+	"satld/network"
 	"satld/test/internal/memnet"
 	"satld/test/internal/operator"
 	"satld/traffic"
@@ -42,6 +47,8 @@ type daemon struct {
 	exec    *executor.Executor
 	node    *cluster.Node
 	api     *api.Server
+	bridges *networkops.Operator
+	changes *storeevents.Watcher
 	metrics *prometheus.Registry
 	opened  chan struct{} // closed when node and api are set
 	stop    func()        // as after SIGTERM; it waits for the end
@@ -98,8 +105,12 @@ func (d *daemon) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	d.bridges = networkops.New(d.node, networks, d.exec, network.DefaultName, log)
+	d.changes = &storeevents.Watcher{Cluster: d.node, Events: events, Log: log}
 	d.api = api.New(api.Config{
-		Cluster: d.node, Containers: d.exec, Images: apiImages{own: fakeImages{d: d}}, Networks: networks, Volumes: measuredVolumes{d.volumes, d.m}, Events: events,
+		NetworkOps: d.bridges, VolumeOps: &volumeops.Operator{Cluster: d.node, CopyImage: imagecopy.New(d.node, log).Copy},
+		VolumeCatalog: &volumeops.Catalog{Cluster: d.node, Volumes: measuredVolumes{d.volumes, d.m}, Containers: d.exec, NodeName: name, Log: log},
+		Cluster:       d.node, Containers: d.exec, Images: apiImages{own: fakeImages{d: d}}, Volumes: measuredVolumes{d.volumes, d.m}, Events: events,
 		Observed: d.node.Verdict, Choice: d.table.Choice, Routes: d.table, Evidence: d.exec.Evidence, TryProbes: d.exec.TryProbes, Root: dir, NodeName: name, Metrics: d.metrics, Logger: log,
 		PortBusy: func(string, uint32) bool { return false }, Webhooks: webhook{d},
 		CreateOneOff: d.exec.CreateOneOff, GrantAddress: d.node.GrantAddress,
@@ -115,7 +126,7 @@ func (d *daemon) open(ctx context.Context) (err error) {
 func (d *daemon) run() {
 	stopLower := d.start(d.monitor.Run, d.table.Run, func(ctx context.Context) error { d.volumes.Resume(ctx); return nil })
 	applications := apps.New(apps.Options{List: apps.FromNode(d.exec.List), OnPass: d.exec.SetAppHealth, Logger: d.logger()})
-	stopUpper := d.start(d.node.Run, d.api.Run, d.serveAPI, applications.Run)
+	stopUpper := d.start(d.node.Run, d.bridges.Run, d.changes.Run, d.api.Run, d.serveAPI, applications.Run)
 	d.stop = func() {
 		stopUpper()
 		d.exec.Close()
