@@ -15,6 +15,7 @@ import (
 
 	"satld/api/satl"
 	"satld/dashboard/internal/timeline"
+	"satld/internal/model/rolloutstate"
 )
 
 const (
@@ -112,11 +113,11 @@ func (d *dashboard) overview(ctx context.Context, window timeline.Window) (page,
 			counts[s.State]++
 			o.Active++
 		}
-		switch r := s.Rollout; {
+		switch r := s.Rollout.Decoded(); {
 		case s.State.Broken():
 			explain(&o.Problems, s)
 		case s.State == satl.Updating,
-			r != nil && r.State == swarm.UpdateStateRollbackCompleted && status.At.Sub(r.Completed) < recentRollback:
+			r.Phase == rolloutstate.RolledBack && status.At.Sub(r.CompletedAt) < recentRollback:
 			explain(&o.Rollouts, s)
 		}
 	}

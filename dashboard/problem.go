@@ -54,10 +54,11 @@ func (q quoter) output(text string) string {
 
 // rollout returns the message of an update. After a failure, that has the error of a task.
 func (q quoter) rollout(state swarm.UpdateState, message string) string {
-	if state == swarm.UpdateStateUpdating || state == swarm.UpdateStateCompleted {
+	s := rolloutstate.FromAPI(&swarm.UpdateStatus{State: state, Message: message})
+	if s.Advancing() && !s.IsRollback() || s.Completed() {
 		return cmp.Or(q.text(message), string(state))
 	}
-	if s := rolloutstate.Parse(string(state), message); s.HeldByJob() { // the mask of this service does not fit the job's error
+	if s.HeldByJob() { // the mask of this service does not fit the job's error
 		return q.text("update paused by job " + s.Job)
 	}
 	return cmp.Or(q.output(message), strings.ReplaceAll(string(state), "_", " "))

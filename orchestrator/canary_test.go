@@ -12,7 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/condition"
-	"satld/internal/model/reason"
+	"satld/internal/model/rolloutstate"
 	"satld/swarmspec"
 )
 
@@ -40,7 +40,7 @@ func withCanaries(t *testing.T, run func(s *sim, old []string), changes ...func(
 func (s *sim) awaitHeld(image string, canaries int) {
 	s.t.Helper()
 	s.await(time.Minute, "the canaries are held", func() bool {
-		return s.status() == "PAUSED" && reason.CanariesHeld.In(s.service().UpdateStatus.Message) && s.images(image) == canaries
+		return s.status() == "PAUSED" && rolloutstate.Of(s.service().UpdateStatus).Phase == rolloutstate.AwaitingPromotion && s.images(image) == canaries
 	})
 }
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/model/reason"
 	"satld/internal/model/restart"
+	"satld/internal/model/rolloutstate"
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
@@ -232,12 +232,12 @@ func (s *sim) randomSchedule(rng *rand.Rand) {
 		if slices.ContainsFunc(r.Progress(), stalled) && !slices.ContainsFunc(r.Progress(), func(p *snapshot.Progress) bool { return p.Unfinished() && !stalled(p) }) {
 			return true
 		}
-		return s.status() != "UPDATING" && s.status() != "ROLLBACK_STARTED" || reason.CanariesStarting.In(s.service().UpdateStatus.Message)
+		return s.status() != "UPDATING" && s.status() != "ROLLBACK_STARTED" || rolloutstate.Of(s.service().UpdateStatus).Phase == rolloutstate.StartingCanaries
 	})
 	s.deploy(rng, "final")
 	wanted := 3
 	s.await(30*time.Minute, "the last update is complete", func() bool {
-		if u := s.service().UpdateStatus; u != nil && reason.CanariesHeld.In(u.Message) {
+		if rolloutstate.Of(s.service().UpdateStatus).Phase == rolloutstate.AwaitingPromotion {
 			_ = s.promote() // refused while a canary moves
 		}
 		if r := s.service().Spec.GetReplicated(); r != nil {

@@ -11,7 +11,6 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
-	"satld/internal/model/rolloutstate"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
@@ -35,16 +34,6 @@ func After(labels map[string]string) (names []string) {
 // exists reports whether there is a service of that name.
 func InStack(labels map[string]string, name string, exists func(string) bool) string {
 	return swarmspec.InStack(labels[swarmspec.LabelStack], name, exists)
-}
-
-// AwaitedJob returns the job that an update waits for or is paused by, as LabelAfter names it, and why.
-// Both are "" if there is none. u may be nil.
-func AwaitedJob(u *api.UpdateStatus) (name, why string) {
-	state := rolloutstate.Of(u)
-	if !state.HeldByJob() {
-		return "", ""
-	}
-	return state.Job, state.Detail
 }
 
 // FailedFirstJob returns the failed task of a job that keeps the first tasks of a service from starting, or nil.

@@ -13,6 +13,7 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/replica"
+	"satld/internal/model/rolloutstate"
 	"satld/network"
 	"satld/traffic"
 	"satld/traffic/redirect"
@@ -56,8 +57,7 @@ func endpointsOf(spec *api.ServiceSpec, get func(id string) *api.Network) (endpo
 
 // Serving returns the specs whose tasks may serve: that of a service and, until its rollout has completed, the previous one.
 func Serving(s *api.Service) []*api.ServiceSpec {
-	u := s.UpdateStatus
-	if u == nil || u.State == api.UpdateStatus_COMPLETED || u.State == api.UpdateStatus_ROLLBACK_COMPLETED || s.PreviousSpec == nil || s.JobStatus != nil {
+	if s.PreviousSpec == nil || s.JobStatus != nil || rolloutstate.Of(s.UpdateStatus).Settled() {
 		return []*api.ServiceSpec{&s.Spec}
 	}
 	return []*api.ServiceSpec{&s.Spec, s.PreviousSpec}

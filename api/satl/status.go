@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/docker/docker/api/types/swarm"
+
+	"satld/internal/model/rolloutstate"
 )
 
 // Status is the response of GET /satl/v1/status. Each parameter "service" selects a service by name
@@ -243,12 +245,16 @@ type Rollout struct {
 	Held      bool      `json:",omitempty"` // State is paused only because canaries await their promotion
 }
 
-// Active reports whether tasks are being replaced, or canaries are watched.
-func (r *Rollout) Active() bool {
-	return r != nil && (r.Held || r.State == swarm.UpdateStateUpdating || r.State == swarm.UpdateStateRollbackStarted)
+// Decoded returns the typed state of a rollout, which may be nil.
+func (r *Rollout) Decoded() rolloutstate.State {
+	if r == nil {
+		return rolloutstate.State{}
+	}
+	return rolloutstate.FromAPI(&swarm.UpdateStatus{State: r.State, Message: r.Message, StartedAt: &r.Started, CompletedAt: &r.Completed})
 }
 
+// Active reports whether tasks are being replaced, or canaries are watched.
+func (r *Rollout) Active() bool { return r.Decoded().Active() }
+
 // Paused reports whether the rollout waits for an operator after a failure.
-func (r *Rollout) Paused() bool {
-	return r != nil && !r.Held && (r.State == swarm.UpdateStatePaused || r.State == swarm.UpdateStateRollbackPaused)
-}
+func (r *Rollout) Paused() bool { return r.Decoded().Paused() }

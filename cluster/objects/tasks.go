@@ -95,7 +95,7 @@ func withoutOutdated(c Store, tasks []*api.Task) (current []*api.Task) {
 				if t.DesiredState <= api.TaskStateRunning {
 					replaced[place{t.ServiceID, t.NodeID}] = true
 				}
-			case svc.Spec.GetGlobal() != nil && rollsOut(svc) && t.DesiredState <= api.TaskStateRunning:
+			case svc.Spec.GetGlobal() != nil && rolloutstate.Of(svc.UpdateStatus).Advancing() && t.DesiredState <= api.TaskStateRunning:
 				waiting = append(waiting, t)
 			}
 		}
@@ -121,11 +121,6 @@ func WithoutRemoved(c Store, tasks []*api.Task) []*api.Task {
 		})
 	})
 	return tasks
-}
-
-func rollsOut(s *api.Service) bool {
-	u := s.UpdateStatus
-	return u != nil && (u.State == api.UpdateStatus_UPDATING || u.State == api.UpdateStatus_ROLLBACK_STARTED)
 }
 
 // mustNotBeRolledBack returns an error if one of the services was rolled back

@@ -19,7 +19,6 @@ import (
 	"satld/cmd/satl/internal/connection"
 	"satld/cmd/satl/internal/daemontest"
 	"satld/internal/model/crontab"
-	"satld/internal/model/reason"
 	"satld/test/terminal"
 )
 
@@ -101,7 +100,7 @@ func TestServiceCommandsWait(t *testing.T) {
 	}
 	updating, completed := rollout("updating", "update in progress"), rollout("completed", "update completed")
 	updating.tasks[0].Status.Timestamp = now.Add(-2 * time.Hour) // longer than its monitor time
-	undone, restored := rollout("rollback_completed", reason.RolledBack.String()+"due to failure"), rollout("rollback_completed", "rollback completed")
+	undone, restored := rollout("rollback_completed", "update rolled back due to failure"), rollout("rollback_completed", "rollback completed")
 	crash := &satl.Problem{Kind: satl.Exits, Cause: "crashes with exit code 3"}
 	crashing := scene{problem: crash, tasks: []swarm.Task{task("failed", "shutdown", time.Hour, "exit 3"), task("failed", "shutdown", 2*time.Hour, "exit 3")}}
 	const spent = "task: non-zero exit (3) (restart budget exhausted: 1 attempt)"
@@ -119,7 +118,7 @@ func TestServiceCommandsWait(t *testing.T) {
 		"detached":                   {line: update + " -d", scenes: []scene{{}, undone}, stdout: "web\n"},
 		"passes, and is rolled back": {line: update + " -q", scenes: []scene{{}, updating, updating, undone}, code: 1, stdout: "web\n", stderr: "service web was rolled back"},
 		"paused":                     {line: update + " -q", scenes: []scene{{}, rollout("paused", "update paused due to x")}, code: 1, stdout: "web\n", stderr: "update paused due to x"},
-		"held":                       {line: update + " -q", scenes: []scene{{}, rollout("paused", reason.CanariesHeld.String())}, stdout: "web\n", stderr: "service web: "},
+		"held":                       {line: update + " -q", scenes: []scene{{}, rollout("paused", "canaries await promotion: ")}, stdout: "web\n", stderr: "service web: "},
 		"a failed poll":              {line: update + " -q", scenes: []scene{{}, updating, {refusal: 503}, completed}, stdout: "web\n", stderr: "will retry"},
 		"removed":                    {line: update + " -q", scenes: []scene{{}, {refusal: 404}}, code: 1, stdout: "web\n", stderr: "it was removed"},
 		"a rollback between polls":   {line: "rollback -q web", scenes: []scene{completed, restored}, stdout: "web\n"},

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
+	"satld/internal/model/rolloutstate"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -74,7 +75,7 @@ func canaryProgress(d satl.Diagnosis, now time.Time) string {
 	switch {
 	case !c.PromoteAt.IsZero():
 		return fmt.Sprintf("%s; automatic promotion in %v", text, max(c.PromoteAt.Sub(now), 0).Round(time.Second))
-	case d.Rollout != nil && d.Rollout.Held:
+	case d.Rollout.Decoded().Phase == rolloutstate.AwaitingPromotion:
 		return text + "; promote with: satl service promote " + d.Name
 	}
 	return text

@@ -39,7 +39,7 @@ type recentDeploy struct {
 // readRecentDeploy returns the last deploy of a service, if a problem may have to name it.
 func (in Input) readRecentDeploy(tx store.ReadTx) recentDeploy {
 	rollout := rolloutstate.Of(in.Service.UpdateStatus)
-	recent := rollout.Phase == rolloutstate.Completed && in.Now.Sub(rollout.CompletedAt) < suspectTime
+	recent := rollout.Completed() && in.Now.Sub(rollout.CompletedAt) < suspectTime
 	if !recent || !slices.ContainsFunc(in.Tasks, showsFailure) {
 		return recentDeploy{}
 	}

@@ -236,11 +236,11 @@ func (in Input) troubles(slots, canaries []slot, d satl.Diagnosis, lacking bool)
 	case rollout.Phase == rolloutstate.AwaitingJob:
 		add(in.waitForJob(rollout.Job, d))
 	case slices.ContainsFunc(all, func(t trouble) bool { return !t.tentative }):
-	case d.Rollout.Paused():
+	case rollout.Paused():
 		add(troubleWith(in.paused(d)))
 	case lacking:
 		add(in.missingTasks())
-	case d.Rollout.Active() && !d.Rollout.Held:
+	case rollout.Advancing():
 		add(in.stalledRollout(d))
 	case d.Desired == 0 && len(slots) > 0 && slots[0].completed:
 		add(in.endedServer(slots[0].task))
@@ -417,9 +417,9 @@ func (in Input) summary(d satl.Diagnosis, completed uint64) string {
 		progress = d.Rollout.Message
 	} else if d.Canaries != nil {
 		progress = canaryProgress(d, in.Now)
-	} else if d.Rollout.Active() {
+	} else if rollout.Active() {
 		progress = fmt.Sprintf("rolling out: %d of %d tasks updated", min(d.Rollout.Updated, d.Desired), d.Desired)
-		if d.Rollout.State == swarm.UpdateStateRollbackStarted {
+		if rollout.Phase == rolloutstate.RollingBack {
 			progress = fmt.Sprintf("rolling back: %d of %d tasks restored", min(d.Rollout.Updated, d.Desired), d.Desired)
 		}
 	}

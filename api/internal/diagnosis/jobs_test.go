@@ -11,7 +11,6 @@ import (
 	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/internal/model/jobrun"
-	"satld/internal/model/reason"
 	"satld/internal/model/taskstate"
 	"satld/orchestrator"
 )
@@ -24,10 +23,10 @@ func TestJobIsTheCause(t *testing.T) {
 	run.DesiredState, run.Status.Err = api.TaskStateShutdown, crashed
 	run.Status.RuntimeStatus = &api.TaskStatus_Container{Container: &api.ContainerStatus{ExitCode: 3}}
 	job.Evidence[run.ID] = healthcheck.Evidence{Console: healthcheck.Tail([]string{"ERROR: no such column"})}
-	update := func(state api.UpdateStatus_UpdateState, why reason.Reason) func(*world) {
+	update := func(state api.UpdateStatus_UpdateState, prefix string) func(*world) {
 		return func(w *world) {
 			w.task(api.TaskStateRunning, 70, 60)
-			w.Service.UpdateStatus = &api.UpdateStatus{State: state, Message: why.String() + "migrate: why", StartedAt: stamp(20)}
+			w.Service.UpdateStatus = &api.UpdateStatus{State: state, Message: prefix + "migrate: why", StartedAt: stamp(20)}
 		}
 	}
 	const cause = "job shop_migrate: crashes with exit code 3"
@@ -37,8 +36,8 @@ func TestJobIsTheCause(t *testing.T) {
 		kind    satl.ProblemKind
 		summary string
 	}{
-		"paused":   {update(api.UpdateStatus_PAUSED, reason.JobFailed), satl.Degraded, satl.RolloutPaused, "the rollout is paused: " + cause},
-		"retrying": {update(api.UpdateStatus_UPDATING, reason.JobAwaited), satl.Updating, satl.Waiting, "update waits for job migrate: why; " + cause},
+		"paused":   {update(api.UpdateStatus_PAUSED, "update paused due to job "), satl.Degraded, satl.RolloutPaused, "the rollout is paused: " + cause},
+		"retrying": {update(api.UpdateStatus_UPDATING, "update waits for job "), satl.Updating, satl.Waiting, "update waits for job migrate: why; " + cause},
 		"first tasks": {func(w *world) {
 			first := w.task(api.TaskStateReady, 20, 19)
 			first.DesiredState, first.Annotations.Labels[orchestrator.LabelAwaits] = api.TaskStateReady, "db, migrate"

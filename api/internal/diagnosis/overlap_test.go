@@ -9,7 +9,6 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
-	"satld/internal/model/reason"
 )
 
 func TestFailureBesideOldTaskNamesStopFirst(t *testing.T) {
@@ -26,7 +25,7 @@ func TestFailureBesideOldTaskNamesStopFirst(t *testing.T) {
 	} {
 		w := newWorld()
 		w.Service.Spec.GetReplicated().Replicas = c.replicas
-		w.Service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_ROLLBACK_COMPLETED, Message: reason.RolledBack.String(), CompletedAt: stamp(5)}
+		w.Service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_ROLLBACK_COMPLETED, Message: "update rolled back ", CompletedAt: stamp(5)}
 		w.task(api.TaskStateRunning, c.age, c.age)
 		crash := w.task(api.TaskStateFailed, 20, 10)
 		crash.DesiredState, crash.Status.Err = api.TaskStateShutdown, crashed

@@ -13,7 +13,6 @@ import (
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
 	"satld/internal/model/condition"
-	"satld/internal/model/reason"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -24,7 +23,7 @@ func (w *world) canary(traffic swarmspec.CanaryTraffic) *api.Task {
 	svc := w.Service
 	svc.Spec.Annotations.Labels = map[string]string{swarmspec.LabelCanaries: "1", swarmspec.LabelCanaryTraffic: string(traffic)}
 	svc.Spec.Task.GetContainer().Image, svc.SpecVersion = "web:2", &api.Version{Index: 9}
-	svc.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_PAUSED, StartedAt: stamp(310), Message: reason.CanariesHeld.String()}
+	svc.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_PAUSED, StartedAt: stamp(310), Message: "canaries await promotion: "}
 	t := w.task(api.TaskStateRunning, 310, 300)
 	t.SpecVersion, t.Annotations.Labels[swarmspec.LabelCanary] = svc.SpecVersion, string(traffic)
 	if traffic == swarmspec.CanaryStandby {
@@ -50,7 +49,7 @@ func TestCanariesReadinessAndRequiredServices(t *testing.T) {
 		"updating 1/1 : 1 canary without traffic healthy for 5m0s; automatic promotion in 2m0s": func(w *world) {
 			w.canary(swarmspec.CanaryStandby)
 			w.Service.Spec.Annotations.Labels[swarmspec.LabelPromoteAfter] = "7m"
-			w.Service.UpdateStatus.State, w.Service.UpdateStatus.Message = api.UpdateStatus_UPDATING, reason.CanariesWatched.String()
+			w.Service.UpdateStatus.State, w.Service.UpdateStatus.Message = api.UpdateStatus_UPDATING, "watching canaries: "
 		},
 		"updating 1/1 : 1 canary: a probe has just failed": func(w *world) { w.canary(swarmspec.CanaryShares).Status.Err = condition.TextStreak },
 		"updating 1/1 : starting 1 canary: 0 healthy": func(w *world) {

@@ -15,7 +15,6 @@ import (
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
 	"satld/internal/model/condition"
-	"satld/internal/model/reason"
 	"satld/internal/model/taskstate"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -39,7 +38,7 @@ func (w *world) rollOut() *api.Task {
 // awaitJob makes an update wait for a job, which it returns.
 func (w *world) awaitJob() *world {
 	w.rollOut()
-	w.Service.UpdateStatus.Message = reason.JobAwaited.String() + "migrate: its run has not completed"
+	w.Service.UpdateStatus.Message = "update waits for job migrate: its run has not completed"
 	job := newWorld()
 	job.job()
 	job.Service.Spec.Annotations.Name, w.Jobs = "migrate", map[string]*Input{"migrate": &job.Input}
@@ -122,7 +121,7 @@ func TestEachWaitEnds(t *testing.T) {
 		{"degraded overdue: the rollout makes no progress: its canaries do not stay healthy", satl.Updating, 30 * minute, func(w *world) {
 			w.canary(swarmspec.CanaryShares).Status.Err = condition.TextStreak
 			w.Service.Spec.Annotations.Labels[swarmspec.LabelPromoteAfter] = "7m"
-			w.Service.UpdateStatus.State, w.Service.UpdateStatus.Message = api.UpdateStatus_UPDATING, reason.CanariesWatched.String()
+			w.Service.UpdateStatus.State, w.Service.UpdateStatus.Message = api.UpdateStatus_UPDATING, "watching canaries: "
 		}},
 		{"down pull: still being prepared, which includes getting image web:1", satl.Updating, pull, func(w *world) { w.job(); w.task(api.TaskStatePreparing, 1, 0) }},
 		{"down overdue: the job has not completed, and has no task", satl.Updating, minute, func(w *world) { w.job(); w.Service.Meta.UpdatedAt = stamp(0) }},

@@ -170,7 +170,7 @@ func explain(subject satl.Subject, since time.Time, message string, p *satl.Prob
 
 // rolledBackLately reports whether a rollout, which may be nil, is an automatic rollback that runs or has just ended.
 func rolledBackLately(r *satl.Rollout, now time.Time) bool {
-	if r == nil || rolloutstate.Parse(string(r.State), r.Message).Trigger != rolloutstate.Automatic {
+	if r.Decoded().Trigger != rolloutstate.Automatic {
 		return false
 	}
 	return r.Active() || now.Sub(r.Completed) < rollbackLingers

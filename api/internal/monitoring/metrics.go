@@ -12,6 +12,7 @@ import (
 	"satld/cluster/access"
 	"satld/executor"
 	"satld/internal/model/diskspace"
+	"satld/internal/model/rolloutstate"
 )
 
 func describe(name, help string, labels ...string) *prometheus.Desc {
@@ -79,7 +80,7 @@ func (h *Handler) Collect(out chan<- prometheus.Metric) {
 		if d.RestartsLeft != nil {
 			gauge(remaining, *d.RestartsLeft)
 		}
-		if d.Rollout != nil && d.Rollout.Held { // paused is a fault
+		if d.Rollout.Decoded().Phase == rolloutstate.AwaitingPromotion { // paused is a fault
 			gauge(rollout, 1, "canaries_held")
 		} else if d.Rollout != nil {
 			gauge(rollout, 1, string(d.Rollout.State))

@@ -81,7 +81,7 @@ func (v view) addService(d satl.Diagnosis) {
 	if v.current[subject] = string(d.State); d.State != satl.Updating { // its summary may be the message of a rollout
 		v.current[subject] += ", " + d.Summary
 	}
-	v.unsure[subject] = d.State == satl.Updating && (d.Serving < d.Desired || d.Rollout.Active() && !d.Rollout.Held)
+	v.unsure[subject] = d.State == satl.Updating && (d.Serving < d.Desired || d.Rollout.Decoded().Advancing())
 	if !d.State.Broken() {
 		return
 	}

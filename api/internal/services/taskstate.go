@@ -14,6 +14,7 @@ import (
 	"satld/internal/model/liveness"
 	"satld/internal/model/preset"
 	"satld/internal/model/progress"
+	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
 	"satld/swarmspec"
@@ -108,8 +109,10 @@ func (v taskView) awaitsProof(t *api.Task) (awaits bool) {
 		return false
 	}
 	v.store.View(func(tx store.ReadTx) {
-		s := storepeek.Service(tx, t.ServiceID)
-		awaits = s != nil && s.UpdateStatus != nil && s.UpdateStatus.State == api.UpdateStatus_UPDATING
+		if s := storepeek.Service(tx, t.ServiceID); s != nil {
+			rollout := rolloutstate.Of(s.UpdateStatus)
+			awaits = rollout.Advancing() && !rollout.IsRollback()
+		}
 	})
 	return awaits
 }

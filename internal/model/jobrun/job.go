@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 
 	"satld/internal/model/preset"
+	"satld/internal/model/rolloutstate"
 )
 
 // LabelTimeout is the label of a job with the time after which a run is stopped, and has failed.
@@ -34,17 +34,15 @@ func Number(job *api.Service) uint64 {
 // Kept returns the UpdateStatus of a job whose spec is stored without a new run. It lasts until the next run, and
 // ends the wait of Docker's CLI. A run that is closed gets no further task, whatever the new spec asks for.
 func Kept(closed bool, now time.Time) *api.UpdateStatus {
-	status := &api.UpdateStatus{State: api.UpdateStatus_COMPLETED, Message: "updated without a run", StartedAt: ptypes.MustTimestampProto(now)}
+	state := rolloutstate.State{Phase: rolloutstate.KeptRun, StartedAt: now}
 	if closed {
-		status.CompletedAt = status.StartedAt
+		state.CompletedAt = now
 	}
-	return status
+	return state.Status()
 }
 
 // IsKept reports whether a job has got its spec after its current run began.
-func IsKept(job *api.Service) bool {
-	return job.UpdateStatus != nil && job.UpdateStatus.State == api.UpdateStatus_COMPLETED
-}
+func IsKept(job *api.Service) bool { return rolloutstate.Of(job.UpdateStatus).Completed() }
 
 // Closed reports whether the current run of a job gets no further task.
 func Closed(job *api.Service) bool {

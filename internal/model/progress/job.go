@@ -67,12 +67,12 @@ func (s Sight) awaitedRun() uint64 {
 
 // judgeKeptJob returns the outcome of a job that the deploy did not start, and whose last run is not its concern.
 func (s Sight) judgeKeptJob() (_ Outcome, ok bool) {
-	schedule, update := s.Service.Spec.Labels[crontab.Label], UpdateOf(&s.Service)
+	schedule, closed := s.Service.Spec.Labels[crontab.Label], !s.Rollout().CompletedAt.IsZero()
 	switch {
-	case s.Before == nil && update.CompletedAt == nil: // else the preset has skipped its first run
+	case s.Before == nil && !closed: // else the preset has skipped its first run
 		return Outcome{}, false
 	case schedule != "":
 		return Outcome{Result: satl.ResultScheduled, Text: schedule}, !s.ToEnd
 	}
-	return Outcome{Result: satl.ResultCompleted, Text: "not run again"}, update.CompletedAt != nil
+	return Outcome{Result: satl.ResultCompleted, Text: "not run again"}, closed
 }

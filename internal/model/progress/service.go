@@ -51,12 +51,11 @@ func (s *Service) Meets(c depends.Condition) bool {
 
 // Judge adds the tasks to Seen, and renews the outcome. list returns all tasks of the service, or those that are up to date.
 func (s *Service) Judge(list func(upToDate bool) ([]swarm.Task, error)) (err error) {
-	update := UpdateOf(&s.Seen.Service)
-	state, trigger := update.State, rolloutstate.Parse(string(update.State), update.Message).Trigger
-	mayBeRefused := s.Seen.Service.JobStatus != nil || state == swarm.UpdateStateRollbackCompleted && trigger == rolloutstate.Automatic
+	rollout := s.Seen.Rollout()
+	mayBeRefused := s.Seen.Service.JobStatus != nil || rollout.Phase == rolloutstate.RolledBack && rollout.Trigger == rolloutstate.Automatic
 	s.Seen.Tasks, err = list(!mayBeRefused && !s.Seen.emptiedInPause()) // the old tasks must stop too
 	switch {
-	case errdefs.IsConflict(err) && state == swarm.UpdateStateRollbackStarted: // it has just ended
+	case errdefs.IsConflict(err) && rollout.Phase == rolloutstate.RollingBack: // it has just ended
 		return nil
 	case errdefs.IsConflict(err): // it will never converge
 		s.Outcome = Outcome{Result: satl.ResultFailed, Text: strings.TrimPrefix(err.Error(), "Error response from daemon: "), Raw: true}
@@ -84,7 +83,7 @@ func (s *Service) FailBlocked(dependency *Service) {
 	}
 	retried := job && RestartCondition(dependency.Seen.Service) != swarm.RestartPolicyConditionNone // or else it is about to give up
 	failing := dependency.Pending() && dependency.Problem != nil
-	paused := s.Result == satl.ResultFailed && PhaseOf(&s.Seen.Service) == rolloutstate.PausedByJob
+	paused := s.Result == satl.ResultFailed && s.Seen.Rollout().Phase == rolloutstate.PausedByJob
 	if retried && failing && paused {
 		dependency.Outcome = Outcome{Result: satl.ResultFailed, Text: "it keeps failing"}
 	}
@@ -119,8 +118,7 @@ func (s Sight) Healthy() bool {
 	}
 	tasks, desired := s.Slots()
 	serving := uint64(len(runningOf(tasks)))
-	switch UpdateOf(&s.Service).State {
-	case "", swarm.UpdateStateCompleted, swarm.UpdateStateRollbackCompleted:
+	if s.Rollout().Settled() {
 		return serving > 0
 	}
 	return serving >= max(desired, 1)
@@ -156,10 +154,10 @@ func ProblemSince(d satl.Diagnosis, since time.Time) *satl.Problem {
 // HasUnrelatedProblem reports whether a failure has paused or rolled back a service's update, and its present problem is
 // another one, such as a lost node.
 func HasUnrelatedProblem(d satl.Diagnosis) bool {
-	if d.Rollout == nil || d.Problem == nil || d.LastFailure == nil {
+	if d.Problem == nil || d.LastFailure == nil {
 		return false
 	}
-	rollout := rolloutstate.Parse(string(d.Rollout.State), d.Rollout.Message)
+	rollout := d.Rollout.Decoded()
 	rolledBack := rollout.Trigger == rolloutstate.Automatic && rollout.Phase != rolloutstate.RollbackPaused
 	updateFailed := rolledBack || rollout.Phase == rolloutstate.Paused
 	return updateFailed && d.Problem.Kind != satl.RolloutPaused && d.Problem.Cause != d.LastFailure.Cause

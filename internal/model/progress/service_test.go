@@ -9,7 +9,6 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/model/reason"
 )
 
 func TestCauseOfFailedUpdate(t *testing.T) {
@@ -18,7 +17,7 @@ func TestCauseOfFailedUpdate(t *testing.T) {
 	older := &satl.Problem{Kind: satl.Exits, Cause: crash.Cause, At: began.Add(-time.Hour)}
 	stillCrashes := &satl.Problem{Kind: satl.Exits, Cause: crash.Cause, Evidence: []string{"restart in 5s"}}
 	lost := &satl.Problem{Kind: satl.NodeLost, Cause: "node n1 does not answer"}
-	automatic := reason.RolledBack.String() + "due to failure"
+	automatic := "update rolled back due to failure"
 	for name, c := range map[string]struct {
 		rollout             satl.Rollout
 		problem, last, want *satl.Problem

@@ -68,24 +68,12 @@ func (s *Sight) Diagnose(status satl.Status) {
 	}
 }
 
-// UpdateOf returns the status of a service's update, or an empty one. s may be nil.
-func UpdateOf(s *swarm.Service) swarm.UpdateStatus {
-	if s == nil || s.UpdateStatus == nil {
-		return swarm.UpdateStatus{}
-	}
-	return *s.UpdateStatus
-}
+// Rollout returns the state of the service's rollout.
+func (s Sight) Rollout() rolloutstate.State { return rolloutstate.FromAPI(s.Service.UpdateStatus) }
 
-// PhaseOf returns the phase of a service's rollout.
-func PhaseOf(s *swarm.Service) rolloutstate.Phase {
-	if s.UpdateStatus == nil {
-		return rolloutstate.NotBegun
-	}
-	return rolloutstate.Parse(string(s.UpdateStatus.State), s.UpdateStatus.Message).Phase
-}
-
-func rollsBack(u swarm.UpdateStatus) bool {
-	return u.State == swarm.UpdateStateRollbackStarted || u.State == swarm.UpdateStateRollbackPaused || u.State == swarm.UpdateStateRollbackCompleted
+// RolloutMessage returns the daemon's words for that state, or "".
+func (s Sight) RolloutMessage() string {
+	return cmp.Or(s.Service.UpdateStatus, &swarm.UpdateStatus{}).Message
 }
 
 // RolledBack reports whether a rollback has begun since the deploy did. An unchanged service keeps the status of an earlier one.
@@ -93,24 +81,22 @@ func (s Sight) RolledBack() bool {
 	if s.Restores {
 		return false
 	}
-	now, before := UpdateOf(&s.Service), UpdateOf(s.Before)
-	return rollsBack(now) && (!rollsBack(before) || !timeOf(now.StartedAt).Equal(timeOf(before.StartedAt)))
+	now, before := s.Rollout(), rolloutstate.FromAPI(cmp.Or(s.Before, &swarm.Service{}).UpdateStatus)
+	return now.IsRollback() && (!before.IsRollback() || !now.StartedAt.Equal(before.StartedAt))
 }
-
-func timeOf(t *time.Time) time.Time { return *cmp.Or(t, &time.Time{}) }
 
 // judge decides whether the deploy of a service has succeeded, has failed, or goes on.
 func (s Sight) judge() Outcome {
 	if s.Service.JobStatus != nil {
 		return s.judgeJob()
 	}
-	u, restart := UpdateOf(&s.Service), RestartCondition(s.Service)
+	rollout, restart := s.Rollout(), RestartCondition(s.Service)
 	tasks, desired := s.Slots()
 	ended := restart != swarm.RestartPolicyConditionAny && !s.RolledBack() && Completed(tasks, &desired)
 	switch {
-	case s.RolledBack() && u.State == swarm.UpdateStateRollbackStarted: // the next step of a pipeline should find the old version
+	case s.RolledBack() && rollout.Phase == rolloutstate.RollingBack: // the next step of a pipeline should find the old version
 		return Outcome{Result: satl.ResultPending, Text: "rolling back"}
-	case s.RolledBack() && u.State == swarm.UpdateStateRollbackCompleted:
+	case s.RolledBack() && rollout.Phase == rolloutstate.RolledBack:
 		return Outcome{Result: satl.ResultFailed, Text: "rolled back"}
 	case ended && (s.ToEnd || facts.IsMigration(s.Service.Spec.Labels)):
 		return Outcome{Result: satl.ResultCompleted, Text: count(desired, desired)}
@@ -118,22 +104,22 @@ func (s Sight) judge() Outcome {
 		return Outcome{Result: satl.ResultPending, Text: "stopping its tasks"}
 	case s.emptiedInPause():
 		return Outcome{Result: satl.ResultServing, Text: count(0, 0), Steady: true}
-	case u.State == swarm.UpdateStateRollbackPaused:
+	case rollout.Phase == rolloutstate.RollbackPaused:
 		return Outcome{Result: satl.ResultFailed, Text: "rollback paused"}
-	case u.State == swarm.UpdateStatePaused && PhaseOf(&s.Service) != rolloutstate.AwaitingPromotion:
+	case rollout.Paused():
 		return Outcome{Result: satl.ResultFailed, Text: "update paused"}
-	case u.State == swarm.UpdateStatePaused && (s.Diagnosis == nil || s.Diagnosis.Canaries == nil || s.Diagnosis.Canaries.Healthy >= s.Diagnosis.Canaries.Wanted):
-		return Outcome{Result: satl.ResultHolding, Text: u.Message}
+	case rollout.Phase == rolloutstate.AwaitingPromotion && (s.Diagnosis == nil || s.Diagnosis.Canaries == nil || s.Diagnosis.Canaries.Healthy >= s.Diagnosis.Canaries.Wanted):
+		return Outcome{Result: satl.ResultHolding, Text: s.RolloutMessage()}
 	case ended:
 		return s.judgeEnded(desired)
 	}
 	running := runningOf(tasks)
 	n := min(uint64(len(running)), desired)
 	progress := Outcome{Result: satl.ResultPending, Text: count(n, desired) + " running"}
-	if u.State != "" && u.State != swarm.UpdateStateCompleted && u.State != swarm.UpdateStateRollbackCompleted {
-		progress.Text = u.Message + "; new: " + progress.Text
+	if !rollout.Settled() {
+		progress.Text = s.RolloutMessage() + "; new: " + progress.Text
 		if s.Diagnosis != nil {
-			progress.Text = u.Message + "; " + s.servingText(n, desired)
+			progress.Text = s.RolloutMessage() + "; " + s.servingText(n, desired)
 		}
 		return progress
 	}
@@ -170,8 +156,8 @@ func (s Sight) judge() Outcome {
 
 // emptiedInPause reports whether a service with a paused rollout is scaled to 0. The pause does not hold that up.
 func (s Sight) emptiedInPause() bool {
-	state, r := UpdateOf(&s.Service).State, s.Service.Spec.Mode.Replicated
-	paused := state == swarm.UpdateStatePaused || state == swarm.UpdateStateRollbackPaused
+	rollout, r := s.Rollout(), s.Service.Spec.Mode.Replicated
+	paused := rollout.Paused() || rollout.Phase == rolloutstate.AwaitingPromotion
 	return paused && r != nil && r.Replicas != nil && *r.Replicas == 0
 }
 
@@ -180,9 +166,8 @@ func (s Sight) judgeEnded(desired uint64) Outcome {
 	d := s.Diagnosis
 	blamed := func(t swarm.Task) bool { return t.ID == d.Problem.TaskID && t.Status.State == swarm.TaskStateComplete }
 	isServer := len(s.Service.Endpoint.Ports) > 0 || d != nil && d.Probed
-	state := UpdateOf(&s.Service).State
 	switch {
-	case isServer && (state == swarm.UpdateStateUpdating || state == swarm.UpdateStateRollbackStarted): // the leader has yet to judge the exit
+	case isServer && s.Rollout().Advancing(): // the leader has yet to judge the exit
 		return Outcome{Result: satl.ResultPending, Text: count(desired, desired) + " exited"}
 	case d == nil:
 	case d.State.Broken() && d.Problem != nil && d.Problem.Kind == satl.Exits && slices.ContainsFunc(s.Tasks, blamed):
@@ -221,7 +206,7 @@ func (s Sight) startedWithin(d time.Duration, running []swarm.Task) bool {
 // acceptedWorker reports whether a problem is only the exit with 0 of a worker whose update has completed with the preset.
 // That update takes long enough for its first tasks to exit several times.
 func (s Sight) acceptedWorker(p *satl.Problem) bool {
-	accepted := UpdateOf(&s.Service).State == swarm.UpdateStateCompleted && facts.Filled(s.Service.Spec.Labels).Has(facts.FailureAction)
+	accepted := s.Rollout().Completed() && facts.Filled(s.Service.Spec.Labels).Has(facts.FailureAction)
 	if !accepted || p.Kind != satl.Exits || RestartCondition(s.Service) != swarm.RestartPolicyConditionAny {
 		return false
 	}
@@ -276,7 +261,7 @@ func (s Sight) Slots() (tasks []swarm.Task, desired uint64) {
 	switch d := s.Diagnosis; {
 	case d == nil, d.Desired == 0 && Completed(tasks, new(uint64)):
 		return tasks, desired
-	case UpdateOf(&s.Service).CompletedAt != nil: // the rollout has left out paused nodes
+	case !s.Rollout().CompletedAt.IsZero(): // the rollout has left out paused nodes
 		return tasks, min(desired, d.Desired)
 	default:
 		return tasks, d.Desired
@@ -312,11 +297,11 @@ func (s Sight) proven(running []swarm.Task) bool {
 	if len(running) == 0 {
 		return s.Service.Spec.Mode.Global == nil // its tasks may not exist yet
 	}
-	update := UpdateOf(&s.Service)
-	completed := timeOf(update.CompletedAt)
+	rollout := s.Rollout()
+	completed := rollout.CompletedAt
 	// A rollout that ignores failures may end before the successor of a failed task runs.
-	flawless := update.CompletedAt != nil && !slices.ContainsFunc(s.Tasks, func(t swarm.Task) bool {
-		return failed(t) && !t.Status.Timestamp.Before(timeOf(update.StartedAt))
+	flawless := !completed.IsZero() && !slices.ContainsFunc(s.Tasks, func(t swarm.Task) bool {
+		return failed(t) && !t.Status.Timestamp.Before(rollout.StartedAt)
 	})
 	return !slices.ContainsFunc(running, func(t swarm.Task) bool {
 		// The time of its status does not tell alone, because each report of its node renews that.

@@ -12,7 +12,6 @@ import (
 	"satld/api/satl"
 	"satld/internal/model/crontab"
 	"satld/internal/model/facts"
-	"satld/internal/model/reason"
 )
 
 func TestOutcomes(t *testing.T) {
@@ -79,7 +78,7 @@ func TestOutcomes(t *testing.T) {
 	}
 	emptied := func(s *Sight) { scaledDown(s); s.Service.Spec.Mode.Replicated.Replicas = new(uint64) }
 	noneDesired := func(s *Sight) { s.Diagnosis.Desired = 0 }
-	held := update("paused", reason.CanariesHeld.String())
+	held := update("paused", "canaries await promotion: ")
 	type edits = []func(*Sight)
 	for name, c := range map[string]struct {
 		edits edits
@@ -165,7 +164,7 @@ func TestOnlyARetriedJobKeepsFailing(t *testing.T) {
 		job.Seen.Service.JobStatus = &swarm.JobStatus{}
 		job.Seen.Service.Spec.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: restart}
 		web := &Service{Outcome: Outcome{Result: satl.ResultFailed}}
-		web.Seen.Service.UpdateStatus = &swarm.UpdateStatus{State: swarm.UpdateStatePaused, Message: reason.JobFailed.String() + "migrate: why"}
+		web.Seen.Service.UpdateStatus = &swarm.UpdateStatus{State: swarm.UpdateStatePaused, Message: "update paused due to job migrate: why"}
 		if web.FailBlocked(job); job.Result != want {
 			t.Errorf("with the condition %s, the job is %s", restart, job.Result)
 		}

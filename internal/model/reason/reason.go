@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package reason has the one table of causes that travel as text: in the status of an update, in the
-// leader's notes on a task, or in the error of a library that has no type for it. Writers take the text
-// from here, and no other code searches a message. What a node knows about a task is in package condition.
-//
-// Those in the status of an update are read through package rolloutstate.
+// Package reason has the one table of causes that travel as text: in the leader's notes on a task, or in the
+// error of a library that has no type for it. Writers take the text from here, and no other code searches a message.
+// What a node knows about a task is in package condition, and the status of an update in package rolloutstate.
 //
 // The texts never change: stores on disk hold them, and nodes of older releases send them.
 package reason
@@ -21,13 +19,7 @@ type Reason int
 const (
 	MemoryRefused      Reason = iota // a task of an earlier release failed because it could not get a lower memory limit
 	BudgetExhausted                  // a task gets no successor; how the budget was spent and ")" follow
-	RolledBack                       // an update was rolled back automatically; why follows
-	CanariesStarting                 // an update waits for its canaries to be healthy; how many are follows
-	CanariesWatched                  // an update waits for the time of its automatic promotion
-	CanariesHeld                     // an update is paused until its canaries are promoted
 	NoAddressLeft                    // a NEW task waits for an address; the name of the network follows
-	JobAwaited                       // an update waits for a job; its name, ": " and why follow
-	JobFailed                        // an update is paused because of a job; the same follows
 	RateLimited                      // a registry has answered with status 429
 	PortsBlocked                     // pf.conf blocks some published ports of a node; which, and the remedy, follow
 	NoMatchingManifest               // a manifest list has no image for a node
@@ -60,13 +52,7 @@ var table = [...]struct {
 }{
 	MemoryRefused:      {"cannot lower the memory limit of the running task: ", strings.HasPrefix},
 	BudgetExhausted:    {"(restart budget exhausted: ", strings.Contains},
-	RolledBack:         {"update rolled back ", strings.HasPrefix},
-	CanariesStarting:   {"waiting for canaries: ", strings.HasPrefix},
-	CanariesWatched:    {"watching canaries: ", strings.HasPrefix},
-	CanariesHeld:       {"canaries await promotion: ", strings.HasPrefix},
 	NoAddressLeft:      {"no address is left in network ", strings.HasPrefix},
-	JobAwaited:         {"update waits for job ", strings.HasPrefix},
-	JobFailed:          {"update paused due to job ", strings.HasPrefix},
 	RateLimited:        {"too many requests: ", strings.Contains},
 	PortsBlocked:       {"pf drops connections to ", strings.HasPrefix},
 	NoMatchingManifest: {"no matching manifest", strings.Contains},

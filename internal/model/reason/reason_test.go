@@ -24,14 +24,9 @@ func TestMessages(t *testing.T) {
 	_, _, noPort := net.SplitHostPort("host")
 	seen := map[Reason]bool{}
 	for message, want := range map[string][]Reason{
-		"":                                     nil,
-		"waiting for canaries: 0 of 1 healthy": {CanariesStarting},
-		"watching canaries: the update continues":                                    {CanariesWatched},
-		"canaries await promotion: continue":                                         {CanariesHeld},
+		"": nil,
 		"unhealthy: the machine restarted (restart budget exhausted: 1 attempt)":     {BudgetExhausted},
 		"cannot lower the memory limit of the running task: busy":                    {MemoryRefused},
-		"update rolled back due to failure or early termination of task t":           {RolledBack},
-		"update paused due to failure of task t: update rolled back by hand":         nil,
 		"rpc error: code = Unknown desc = update out of sequence":                    {SequenceConflict},
 		"remote CA does not match fingerprint. Expected: 00":                         {FingerprintMismatch},
 		`connection error: desc = "transport: refused"`:                              {ConnectionFailed},
@@ -40,8 +35,6 @@ func TestMessages(t *testing.T) {
 		escapes.Error():                                                              {PathEscapes},
 		"no address is left in network ingress":                                      {NoAddressLeft},
 		"Error response from daemon: too many requests: web:1: toomanyrequests":      {RateLimited},
-		"update waits for job migrate: its run has not completed":                    {JobAwaited},
-		"update paused due to job migrate: it does not exist":                        {JobFailed},
 		"withdrawn: its container was stopped":                                       {ContainerStopped, Withdrawn},
 		"the unnamed volume at /a has data, and would hide the image's new /a/b":     {HiddenFile},
 		"pf drops connections to 8080/tcp":                                           {PortsBlocked},

@@ -20,6 +20,7 @@ import (
 	"satld/internal/model/depends"
 	"satld/internal/model/facts"
 	"satld/internal/model/replica"
+	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskopts"
 )
 
@@ -87,7 +88,7 @@ func (h History) last(match func(Revision) bool) *Revision {
 func (h History) Follow(s *api.Service, now time.Time) History {
 	h = slices.Clone(h)
 	h.Current().saved = false
-	return h.with(&s.Spec, s.SpecVersion, s.Meta.Version.Index, now, rollsBack(s))
+	return h.with(&s.Spec, s.SpecVersion, s.Meta.Version.Index, now, rolloutstate.Of(s.UpdateStatus).IsRollback())
 }
 
 // WithLasted returns the history in which the current revision has Lasted, which later ones inherit.
@@ -130,7 +131,7 @@ func (h History) catchUp(s *api.Service) History {
 	if previous := s.PreviousSpec; previous != nil && !Same(previous, &s.Spec) {
 		h = h.with(previous, s.PreviousSpecVersion, index(s.PreviousSpecVersion), createdAt(s, s.PreviousSpecVersion, nil), false)
 		// Its outcome was not recorded. Earlier releases take it for the one that worked.
-		if r := h.Current(); r.Outcome == RollingOut && !rollsBack(s) {
+		if r := h.Current(); r.Outcome == RollingOut && !rolloutstate.Of(s.UpdateStatus).IsRollback() {
 			r.Outcome = Completed
 		}
 	}
@@ -140,7 +141,7 @@ func (h History) catchUp(s *api.Service) History {
 	} else {
 		from = max(from, index(h.Current().Version)+1) // a rollback restores an old version
 	}
-	return h.with(&s.Spec, s.SpecVersion, from, createdAt(s, s.SpecVersion, s.UpdateStatus), rollsBack(s))
+	return h.with(&s.Spec, s.SpecVersion, from, createdAt(s, s.SpecVersion, s.UpdateStatus), rolloutstate.Of(s.UpdateStatus).IsRollback())
 }
 
 // createdAt returns when a service got the spec of a version, as far as it tells. rollout may be nil.
@@ -163,10 +164,6 @@ func index(v *api.Version) uint64 {
 		return 0
 	}
 	return v.Index
-}
-
-func rollsBack(s *api.Service) bool {
-	return s.UpdateStatus != nil && s.UpdateStatus.State >= api.UpdateStatus_ROLLBACK_STARTED
 }
 
 // Same reports whether two specs belong to one revision.

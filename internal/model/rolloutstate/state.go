@@ -3,7 +3,7 @@
 // Package rolloutstate has the typed state of a service's rollout, and its stored form.
 //
 // The store holds it in SwarmKit's UpdateStatus, which has fewer states than a rollout has phases. The
-// start of its message tells the phases apart. Only this package reads or writes that text: see status.go.
+// start of its message tells the phases apart. Only this package reads or writes these two fields: see status.go.
 package rolloutstate
 
 import (
@@ -16,7 +16,7 @@ import (
 // Phase is how far a rollout has come.
 type Phase int
 
-// The phases of an update, and then those of a rollback.
+// The phases of an update, of a job, and of a rollback.
 const (
 	NotBegun          Phase = iota // the service has no status: it is new, or was updated a moment ago
 	Unknown                        // the status has a state that no release writes
@@ -30,6 +30,9 @@ const (
 	Paused                         // too many tasks have failed
 	Completed
 
+	KeptRun          // the spec was stored without a new run
+	AwaitingSchedule // the first run is left to the schedule
+
 	RollingBack
 	RollbackPaused
 	RolledBack
@@ -39,7 +42,8 @@ const (
 func (p Phase) String() string {
 	return [...]string{
 		"not begun", "unknown", "updating", "sparing the last task", "starting canaries", "watching canaries", "awaiting promotion",
-		"awaiting a job", "paused by a job", "paused", "completed", "rolling back", "rollback paused", "rolled back",
+		"awaiting a job", "paused by a job", "paused", "completed", "kept its run", "awaiting its schedule",
+		"rolling back", "rollback paused", "rolled back",
 	}[p]
 }
 
@@ -81,6 +85,9 @@ func (s State) Active() bool {
 	return false
 }
 
+// Advancing reports whether the rollout is under way, and needs no operator to go on.
+func (s State) Advancing() bool { return s.Active() && s.Phase != AwaitingPromotion }
+
 // Paused reports whether the rollout has stopped after a failure.
 func (s State) Paused() bool {
 	switch s.Phase {
@@ -92,6 +99,14 @@ func (s State) Paused() bool {
 
 // Unfinished reports whether the rollout is active or paused.
 func (s State) Unfinished() bool { return s.Active() || s.Paused() }
+
+// Completed reports whether an update has come to its end. That of a job does so at once.
+func (s State) Completed() bool {
+	return s.Phase == Completed || s.Phase == KeptRun || s.Phase == AwaitingSchedule
+}
+
+// Settled reports whether no rollout has begun, or the last one has come to its end.
+func (s State) Settled() bool { return s.Phase == NotBegun || s.Completed() || s.Phase == RolledBack }
 
 // IsRollback reports whether the rollout returns, or has returned, to an earlier spec.
 func (s State) IsRollback() bool {

@@ -6,10 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/docker/docker/api/types/swarm"
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
-
-	"satld/internal/model/reason"
 )
 
 // form is how a phase is stored.
@@ -24,25 +23,27 @@ type form struct {
 // the same texts. The last form of each state also stands for all messages that are not listed.
 var forms = []form{
 	{SparingLastTask, NoTrigger, api.UpdateStatus_UPDATING, "update in progress: the last serving task stays until another one serves"},
-	{StartingCanaries, NoTrigger, api.UpdateStatus_UPDATING, reason.CanariesStarting.String()},
-	{WatchingCanaries, NoTrigger, api.UpdateStatus_UPDATING, reason.CanariesWatched.String()},
-	{AwaitingJob, NoTrigger, api.UpdateStatus_UPDATING, reason.JobAwaited.String()},
+	{StartingCanaries, NoTrigger, api.UpdateStatus_UPDATING, "waiting for canaries: "},
+	{WatchingCanaries, NoTrigger, api.UpdateStatus_UPDATING, "watching canaries: "},
+	{AwaitingJob, NoTrigger, api.UpdateStatus_UPDATING, "update waits for job "},
 	{Updating, NoTrigger, api.UpdateStatus_UPDATING, "update in progress"},
 
 	// Clients return when an update pauses, and a leader that knows no canaries leaves it alone.
-	{AwaitingPromotion, NoTrigger, api.UpdateStatus_PAUSED, reason.CanariesHeld.String()},
-	{PausedByJob, NoTrigger, api.UpdateStatus_PAUSED, reason.JobFailed.String()},
+	{AwaitingPromotion, NoTrigger, api.UpdateStatus_PAUSED, "canaries await promotion: "},
+	{PausedByJob, NoTrigger, api.UpdateStatus_PAUSED, "update paused due to job "},
 	{Paused, NoTrigger, api.UpdateStatus_PAUSED, "update paused "},
 
+	{KeptRun, NoTrigger, api.UpdateStatus_COMPLETED, "updated without a run"},
+	{AwaitingSchedule, NoTrigger, api.UpdateStatus_COMPLETED, "waiting for its first scheduled run"},
 	{Completed, NoTrigger, api.UpdateStatus_COMPLETED, "update completed"},
 
-	{RollingBack, Automatic, api.UpdateStatus_ROLLBACK_STARTED, reason.RolledBack.String()},
+	{RollingBack, Automatic, api.UpdateStatus_ROLLBACK_STARTED, "update rolled back "},
 	{RollingBack, Requested, api.UpdateStatus_ROLLBACK_STARTED, "manually requested rollback"}, // SwarmKit writes it too
 	{RollingBack, NoTrigger, api.UpdateStatus_ROLLBACK_STARTED, "rollback in progress"},
 
 	{RollbackPaused, NoTrigger, api.UpdateStatus_ROLLBACK_PAUSED, "rollback paused "},
 
-	{RolledBack, Automatic, api.UpdateStatus_ROLLBACK_COMPLETED, reason.RolledBack.String()},
+	{RolledBack, Automatic, api.UpdateStatus_ROLLBACK_COMPLETED, "update rolled back "},
 	{RolledBack, NoTrigger, api.UpdateStatus_ROLLBACK_COMPLETED, "rollback completed"},
 }
 
@@ -62,10 +63,23 @@ func Of(status *api.UpdateStatus) State {
 	return s
 }
 
-// Parse decodes a status as the API shows it, with a state such as "rollback_started". The result has no times.
-func Parse(state, message string) State {
-	number := api.UpdateStatus_UpdateState_value[strings.ToUpper(state)]
-	return decode(api.UpdateStatus_UpdateState(number), message)
+// FromAPI decodes a status as Docker's API shows it, which may be nil.
+func FromAPI(status *swarm.UpdateStatus) State {
+	if status == nil {
+		return State{}
+	}
+	var s State
+	if status.State != "" {
+		number := api.UpdateStatus_UpdateState_value[strings.ToUpper(string(status.State))]
+		s = decode(api.UpdateStatus_UpdateState(number), status.Message)
+	}
+	if status.StartedAt != nil {
+		s.StartedAt = *status.StartedAt
+	}
+	if status.CompletedAt != nil {
+		s.CompletedAt = *status.CompletedAt
+	}
+	return s
 }
 
 func decode(state api.UpdateStatus_UpdateState, message string) State {

@@ -4,15 +4,20 @@ package rolloutstate
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/docker/docker/api/types/swarm"
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 )
 
-const failure = "due to failure or early termination of task t1: slot 2: exit (1)"
+const (
+	failure  = "due to failure or early termination of task t1: slot 2: exit (1)"
+	majority = "; to keep a majority of the members serving (unless its parallelism is 0), it waits for "
+)
 
 // released has the statuses that the releases write and match, with the first commit that does.
 var released = []struct {
@@ -42,6 +47,16 @@ var released = []struct {
 		State{Phase: AwaitingJob, Job: "migrate", Detail: "its run has not completed"}},
 	{"08cc460", api.UpdateStatus_PAUSED, "update paused due to job migrate: task t1 has failed: exit (1)",
 		State{Phase: PausedByJob, Job: "migrate", Detail: "task t1 has failed: exit (1)"}},
+	{"bf36332", api.UpdateStatus_COMPLETED, "updated without a run", State{Phase: KeptRun}},
+	{"bf36332", api.UpdateStatus_COMPLETED, "waiting for its first scheduled run", State{Phase: AwaitingSchedule}},
+	{"a70d7a8", api.UpdateStatus_UPDATING, "update in progress" + majority + "db.2, db.3", State{Phase: Updating, AwaitedMembers: "db.2, db.3"}},
+	{"a70d7a8", api.UpdateStatus_ROLLBACK_STARTED, "update rolled back " + failure + majority + "db.2",
+		State{Phase: RollingBack, Trigger: Automatic, Detail: failure, AwaitedMembers: "db.2"}},
+}
+
+// served returns a status as the API shows it.
+func served(state api.UpdateStatus_UpdateState, message string) *swarm.UpdateStatus {
+	return &swarm.UpdateStatus{State: swarm.UpdateState(strings.ToLower(state.String())), Message: message}
 }
 
 // Leadership may pass between releases in either direction during a rollout.
@@ -60,8 +75,10 @@ func TestStatusesOfReleases(t *testing.T) {
 		if got := want.Status(); !reflect.DeepEqual(got, stored) {
 			t.Errorf("%v is written as %v, but %s expects %v", want.Phase, got, c.since, stored)
 		}
-		if got := Parse(strings.ToLower(c.state.String()), c.message); got != c.want {
-			t.Errorf("a client reads %q as %+v, want %+v", c.message, got, c.want)
+		shown := served(c.state, c.message)
+		shown.StartedAt, shown.CompletedAt = &want.StartedAt, &want.CompletedAt
+		if got := FromAPI(shown); got != want {
+			t.Errorf("a client reads %q as %+v, want %+v", c.message, got, want)
 		}
 		for _, other := range released {
 			if got := other.want.ShownBy(stored); got != (other.want == c.want) {
@@ -95,6 +112,9 @@ func TestNoStatus(t *testing.T) {
 	if s != (State{}) || s.Status() != nil {
 		t.Errorf("no status is read as %+v, and written as %v", s, s.Status())
 	}
+	if FromAPI(nil) != s || FromAPI(&swarm.UpdateStatus{}) != s {
+		t.Error("a client must read a missing or empty status as NotBegun")
+	}
 	if !s.ShownBy(nil) || (State{Phase: Updating}).ShownBy(nil) {
 		t.Error("no status must show NotBegun, and nothing else")
 	}
@@ -104,10 +124,47 @@ func TestNoStatus(t *testing.T) {
 func TestDetailDoesNotChangeThePhase(t *testing.T) {
 	for _, quoted := range released {
 		paused := State{Phase: Paused, Detail: "due to failure or early termination of task t1: " + quoted.message}
-		if got := Of(paused.Status()); got != paused {
+		got := Of(paused.Status())
+		if got.AwaitedMembers != "" { // the stored form cannot tell a quoted suffix from its own
+			got.Detail, got.AwaitedMembers = got.Detail+majority+got.AwaitedMembers, ""
+		}
+		if got != paused {
 			t.Errorf("%+v is read as %+v", paused, got)
 		}
 	}
+}
+
+// No message may lead to a state that contradicts Docker's, or that changes when it is stored again.
+func FuzzStatus(f *testing.F) {
+	for _, c := range released {
+		f.Add(int32(c.state), c.message)
+		f.Add(int32(c.state), "something else")
+	}
+	f.Fuzz(func(t *testing.T, number int32, message string) {
+		state := api.UpdateStatus_UpdateState(number)
+		s := Of(&api.UpdateStatus{State: state, Message: message})
+		if got := FromAPI(served(state, message)); got != s {
+			t.Errorf("a manager reads %+v, but a client %+v", s, got)
+		}
+		is := func(states ...api.UpdateStatus_UpdateState) bool { return slices.Contains(states, state) }
+		for name, agrees := range map[string]bool{
+			"Advancing":  s.Advancing() == is(api.UpdateStatus_UPDATING, api.UpdateStatus_ROLLBACK_STARTED),
+			"Paused":     (s.Paused() || s.Phase == AwaitingPromotion) == is(api.UpdateStatus_PAUSED, api.UpdateStatus_ROLLBACK_PAUSED),
+			"Completed":  s.Completed() == is(api.UpdateStatus_COMPLETED),
+			"Settled":    s.Settled() == is(api.UpdateStatus_COMPLETED, api.UpdateStatus_ROLLBACK_COMPLETED),
+			"IsRollback": s.IsRollback() == is(api.UpdateStatus_ROLLBACK_STARTED, api.UpdateStatus_ROLLBACK_PAUSED, api.UpdateStatus_ROLLBACK_COMPLETED),
+		} {
+			if !agrees {
+				t.Errorf("%s of %+v contradicts %v", name, s, state)
+			}
+		}
+		if s.HeldByJob() {
+			s.AwaitedMembers = "" // these phases have no place for them
+		}
+		if got := Of(s.Status()); got != s {
+			t.Errorf("%+v is stored and read as %+v", s, got)
+		}
+	})
 }
 
 // A leader finds the tasks of a rollout by the ID that an earlier leader has given them.

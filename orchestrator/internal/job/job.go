@@ -19,6 +19,7 @@ import (
 	"satld/internal/model/jobrun"
 	"satld/internal/model/restart"
 	"satld/internal/model/revision"
+	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
 	"satld/internal/util/loop"
 	"satld/orchestrator/internal/cause"
@@ -125,8 +126,7 @@ func (r *run) planSchedule(s *snapshot.Snapshot) []intent.Intent {
 	if jobrun.SkipsFirstRun(s.Service) {
 		// The status ends the wait of clients.
 		service := s.Service.Copy()
-		service.UpdateStatus = jobrun.Kept(true, s.Now)
-		service.UpdateStatus.Message = "waiting for its first scheduled run"
+		service.UpdateStatus = rolloutstate.State{Phase: rolloutstate.AwaitingSchedule, StartedAt: s.Now, CompletedAt: s.Now}.Status()
 		return []intent.Intent{intent.Write{Reason: "job waits for its schedule", Service: service}}
 	}
 	if due := jobrun.Due(s.Service, s.Now); !s.Reached(due) {

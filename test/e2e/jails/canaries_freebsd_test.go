@@ -14,7 +14,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/model/reason"
+	"satld/internal/model/rolloutstate"
 	"satld/swarmspec"
 	"satld/test/jailtest"
 )
@@ -51,7 +51,9 @@ func TestBlueGreen(t *testing.T) {
 	service.Spec.TaskTemplate.ForceUpdate++
 	_, err := d.ServiceUpdate(t.Context(), service.ID, service.Version, service.Spec, swarm.ServiceUpdateOptions{})
 	jailtest.Must(t, err)
-	d.await("the hold", func() bool { u := inspect().UpdateStatus; return u != nil && reason.CanariesHeld.In(u.Message) })
+	d.await("the hold", func() bool {
+		return rolloutstate.FromAPI(inspect().UpdateStatus).Phase == rolloutstate.AwaitingPromotion
+	})
 	answeredBy(blue[0])
 	d.kill()
 	d.run()

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/model/reason"
 	"satld/test/e2e/internal/harness"
 	"satld/test/loadgen"
 	"satld/test/testutil"
@@ -83,7 +82,7 @@ func TestCanaries(t *testing.T) {
 		if len(canaries(d)) != 1 {
 			t.Errorf("want one canary: %+v", d.Tasks("web"))
 		}
-		d.Refused(reason.CanariesHeld.String(), "service", "update", "-q", "--replicas", "4", "web")
+		d.Refused("canaries await promotion: ", "service", "update", "-q", "--replicas", "4", "web")
 		harness.Eventually(t, time.Minute, "the canary is no replica", func() bool {
 			return d.Docker("service", "ls", "--format", "{{.Replicas}}") == "4/4" && len(d.Running("web")) == 5
 		})
@@ -122,7 +121,7 @@ func TestBlueGreen(t *testing.T) {
 	}
 	var green []harness.Task
 	losesNothing(f, "hold", blue, func() {
-		d.Refused(reason.CanariesHeld.String(), "service", "update", "--env-add", "V=2", "web")
+		d.Refused("canaries await promotion: ", "service", "update", "--env-add", "V=2", "web")
 		changeLeader()
 		if green = canaries(d); len(green) != harness.WebReplicas || len(d.Running("web")) != harness.WebReplicas {
 			t.Fatalf("want green ready beside blue: %+v", d.Tasks("web"))

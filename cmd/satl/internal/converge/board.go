@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/docker/cli/cli/command"
-	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
 	"satld/internal/host/display"
@@ -71,7 +70,7 @@ func (b *Board) ShowRestored(d *satl.Diagnosis, now time.Time) {
 	if d.State.Settled() {
 		row.State, row.Tone, row.Since = string(d.State), display.Good, time.Time{}
 	}
-	if r := d.Rollout; r != nil && !d.Job && (r.State == swarm.UpdateStateRollbackStarted || r.State == swarm.UpdateStateRollbackCompleted) {
+	if r := d.Rollout; !d.Job && r.Decoded().IsRollback() && !r.Paused() {
 		row.Lines = []string{fmt.Sprintf("%s: %d/%d tasks restored", d.Name, min(r.Updated, d.Desired), d.Desired)}
 	}
 	if d.Step != nil {

@@ -18,7 +18,6 @@ import (
 	"satld/cmd/satl/internal/statuspage"
 	"satld/internal/host/display"
 	"satld/internal/model/progress"
-	"satld/internal/model/rolloutstate"
 	"satld/internal/util/loop"
 )
 
@@ -143,7 +142,7 @@ func (f *Failures) concerns(ctx context.Context, d satl.Diagnosis, p *satl.Probl
 	if p.TaskID == "" {
 		return true
 	}
-	forward := !d.Job && d.Rollout != nil && !rolloutstate.Parse(string(d.Rollout.State), d.Rollout.Message).IsRollback()
+	forward := !d.Job && d.Rollout != nil && !d.Rollout.Decoded().IsRollback()
 	if forward {
 		began = loop.Later(began, d.Rollout.Started)
 	}

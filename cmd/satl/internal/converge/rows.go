@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/docker/docker/api/types/swarm"
-
 	"satld/api/satl"
 	"satld/cmd/satl/internal/output"
 	"satld/internal/host/display"
@@ -34,25 +32,26 @@ func pendingRow(d *satl.Diagnosis) display.Row {
 	if d.Job {
 		row.State, row.Text = "running", ""
 	}
-	if !d.Rollout.Active() {
+	rollout := d.Rollout.Decoded()
+	if !rollout.Active() {
 		if progress.HasOwnProblem(*d) && !d.Problem.Tentative {
 			row.State, row.Tone = string(d.State), display.Warning
 		}
 		return row
 	}
 	updated := min(d.Rollout.Updated, d.Desired)
-	if d.Rollout.State == swarm.UpdateStateRollbackStarted {
+	if rollout.Phase == rolloutstate.RollingBack {
 		row.State, row.Tone, row.Text = "rollback", display.Warning, fmt.Sprintf("%s, %d restored", row.Text, updated)
 	} else {
 		row.State, row.Text = "updating", fmt.Sprintf("%s, %d new", row.Text, updated)
 	}
-	row.Awaits = holdOf(d.Rollout)
+	row.Awaits = holdOf(rollout)
 	return row
 }
 
 // holdOf returns what holds a rollout back although its tasks could go on, or "".
-func holdOf(r *satl.Rollout) string {
-	switch state := rolloutstate.Parse(string(r.State), r.Message); {
+func holdOf(state rolloutstate.State) string {
+	switch {
 	case state.HeldByJob():
 		return "waiting for job " + state.Job
 	case state.AwaitedMembers != "":

@@ -17,6 +17,7 @@ import (
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/output"
 	"satld/internal/model/progress"
+	"satld/internal/model/rolloutstate"
 )
 
 // waiter waits for the services that one of the `service` commands has changed.
@@ -167,16 +168,16 @@ func (w waiter) announce(s *changed) {
 
 // failure returns why the wait for a service has ended without success.
 func (w waiter) failure(s *changed) error {
-	update := progress.UpdateOf(&s.Seen.Service)
+	rollout, message := s.Seen.Rollout(), s.Seen.RolloutMessage()
 	switch {
 	case s.Pending():
 		return fmt.Errorf("service not converged within %s; the operation continues in the background, see: satl status %s", w.timeout, s.Name)
 	case s.Whole:
 		return fmt.Errorf("service %s: %s", s.Name, s.Text)
-	case s.Seen.RolledBack() && update.State != swarm.UpdateStateRollbackPaused:
-		return fmt.Errorf("service %s was rolled back: %s", s.Name, output.Printable(update.Message))
-	case update.State == swarm.UpdateStatePaused, update.State == swarm.UpdateStateRollbackPaused:
-		return fmt.Errorf("service %s: %s", s.Name, output.Printable(cmp.Or(update.Message, s.Text)))
+	case s.Seen.RolledBack() && !rollout.Paused():
+		return fmt.Errorf("service %s was rolled back: %s", s.Name, output.Printable(message))
+	case rollout.Paused(), rollout.Phase == rolloutstate.AwaitingPromotion:
+		return fmt.Errorf("service %s: %s", s.Name, output.Printable(cmp.Or(message, s.Text)))
 	}
 	return fmt.Errorf("service %s does not converge: %s; it stays deployed, see: satl status %[1]s", s.Name, output.Printable(s.Text))
 }

@@ -14,7 +14,6 @@ import (
 	"satld/cmd/satl/internal/converge"
 	"satld/cmd/satl/internal/statuspage"
 	"satld/internal/host/display"
-	"satld/internal/model/progress"
 )
 
 // resultWidth is that of the longest result.
@@ -86,7 +85,7 @@ func (w *deployWatch) summarize(ctx context.Context) error {
 
 // details returns the rest of a service's line in the summary.
 func (w *deployWatch) details(ctx context.Context, s *watched) string {
-	message := progress.UpdateOf(&s.Seen.Service).Message
+	message := s.Seen.RolloutMessage()
 	switch {
 	case s.Result == satl.ResultSkipped:
 		return "not deployed: " + cmp.Or(s.Text, "it comes after a service that has not completed")

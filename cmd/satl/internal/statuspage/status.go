@@ -12,6 +12,7 @@ import (
 
 	"satld/api/satl"
 	"satld/cmd/satl/internal/output"
+	"satld/internal/model/rolloutstate"
 )
 
 // detail is how much of the overview is shown. The lower ones leave room for more causes.
@@ -105,7 +106,7 @@ func (p *Page) addOverview(s satl.Status, level detail) {
 	var rows []satl.Diagnosis
 	var healthy []string
 	for _, d := range s.Services {
-		if d.State != satl.Healthy || d.LastFailure != nil && d.Rollout != nil && d.Rollout.State == swarm.UpdateStateRollbackCompleted {
+		if d.State != satl.Healthy || d.LastFailure != nil && d.Rollout.Decoded().Phase == rolloutstate.RolledBack {
 			rows = append(rows, d)
 		} else {
 			healthy = append(healthy, d.Name+"("+briefly(d, s.At)+")")
@@ -234,7 +235,7 @@ func (p *Page) addService(d satl.Diagnosis, now time.Time) {
 	} else if d.Restarts > 0 {
 		p.Add("  restarts: ", fmt.Sprint(d.Restarts))
 	}
-	if r := d.Rollout; r != nil && !r.Held { // the summary has that
+	if r := d.Rollout; r != nil && r.Decoded().Phase != rolloutstate.AwaitingPromotion { // the summary has that
 		p.Add("  rollout: ", strings.TrimSuffix(fmt.Sprintf("%s, started %s ago: %s", r.State, Age(now.Sub(r.Started)), r.Message), ": "))
 	}
 	p.AddNotes(d.Notes)

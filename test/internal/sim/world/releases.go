@@ -10,7 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/model/reason"
+	"satld/internal/model/rolloutstate"
 	"satld/internal/store/storepeek"
 	"satld/test/internal/operator"
 	"satld/test/internal/schedule"
@@ -28,7 +28,7 @@ func (s *service) checkRelease(tx store.ReadTx, stored *api.Service) {
 	s.migrationRun = max(s.migrationRun, job.JobStatus.JobIteration.Index)
 	spec, _ := operator.Settings(stored.Spec.Annotations.Labels, 0) // read reports the error
 	status := cmp.Or(stored.UpdateStatus, &api.UpdateStatus{})
-	automatic := reason.RolledBack.In(status.Message)
+	automatic := rolloutstate.Of(status).Trigger == rolloutstate.Automatic
 	if status.State == api.UpdateStatus_ROLLBACK_PAUSED { // its message no longer says who began it
 		automatic = !s.askedBack
 	}

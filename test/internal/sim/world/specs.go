@@ -11,7 +11,6 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/facts"
-	"satld/internal/model/reason"
 	"satld/internal/model/replica"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/store/storepeek"
@@ -128,7 +127,7 @@ func (s *service) read(stored *api.Service) {
 	s.stopped = stored.Spec.GetGlobal() != nil && facts.Stopped(&stored.Spec)
 	s.cancelled = s.cancelled || s.stopped || replicas == 0 && !spec.Has(schedule.Global)
 	u := stored.UpdateStatus
-	s.showsPause = u != nil && u.State == api.UpdateStatus_PAUSED && !reason.CanariesHeld.In(u.Message)
+	s.showsPause = u != nil && u.State == api.UpdateStatus_PAUSED && rolloutstate.Of(u).Phase != rolloutstate.AwaitingPromotion
 	s.unfinished = u != nil && u.State != api.UpdateStatus_COMPLETED && u.State != api.UpdateStatus_ROLLBACK_COMPLETED
 	s.rollsBack = u != nil && u.State >= api.UpdateStatus_ROLLBACK_STARTED
 	s.waived = s.waived || s.rollsBack || s.spec.Has(schedule.Migration) && !spec.Has(schedule.Migration)
@@ -167,7 +166,7 @@ func (s *service) checkTarget(stored *api.Service) {
 		return
 	case s.showsPause && stored.PreviousSpec != nil:
 		target = stored.PreviousSpec
-	case !reason.RolledBack.In(u.Message):
+	case rolloutstate.Of(u).Trigger != rolloutstate.Automatic:
 		return
 	}
 	spec, err := operator.Settings(target.Annotations.Labels, 0)
