@@ -6,9 +6,13 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"strings"
 	"sync/atomic"
 
+	"github.com/moby/buildkit/frontend/dockerui"
 	gateway "github.com/moby/buildkit/frontend/gateway/client"
+
+	"satld/internal/util/textfile"
 )
 
 // archiveHead is the size in bytes of the longest extended header that archive/tar reads, and of the blocks around it.
@@ -19,8 +23,8 @@ const archiveHead = 1<<20 + 1024
 // It recognizes a context whose first file has an extended header, as in the archives of Python and bsdtar.
 // BuildKit reads only 1024 bytes, finds no file in them, and takes the archive for a Dockerfile.
 //
-// It also refuses to read named pipes and devices, which could take forever. That ends the build, because
-// BuildKit takes a .dockerignore that it cannot read for a missing one.
+// It also decodes ignore files, and refuses to read named pipes and devices, which could take forever. Such an error
+// ends the build, because BuildKit takes a .dockerignore that it cannot read for a missing one.
 func guardReads(build gateway.BuildFunc) gateway.BuildFunc {
 	return func(ctx context.Context, c gateway.Client) (*gateway.Result, error) {
 		guarded := &guardedClient{Client: c}
@@ -65,7 +69,21 @@ func (r guardedReader) ReadFile(ctx context.Context, req gateway.ReadRequest) ([
 	if req.Filename == "context" && req.Range != nil && req.Range.Offset == 0 {
 		req.Range = &gateway.FileRange{Length: max(req.Range.Length, archiveHead)}
 	}
-	return r.Reference.ReadFile(ctx, req)
+	data, err := r.Reference.ReadFile(ctx, req)
+	isCut := req.Range != nil && len(data) >= req.Range.Length // BuildKit refuses it for its size
+	if err != nil || isCut || !isIgnoreFile(req.Filename) {
+		return data, err
+	}
+	text, err := textfile.Decode(data)
+	if err != nil {
+		err = fmt.Errorf("%s: %w", req.Filename, err)
+		r.client.refused.Store(&err)
+	}
+	return text, err
+}
+
+func isIgnoreFile(name string) bool {
+	return strings.HasSuffix(name, dockerui.DefaultDockerignoreName) || strings.HasSuffix(name, containerignore)
 }
 
 // checkNotSpecial returns an error for a file that is neither regular nor a directory.

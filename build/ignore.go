@@ -16,8 +16,6 @@ import (
 	gateway "github.com/moby/buildkit/frontend/gateway/client"
 	"github.com/moby/patternmatcher"
 	"github.com/moby/patternmatcher/ignorefile"
-
-	"satld/internal/util/textfile"
 )
 
 // classicContext is the option of the frontend that marks a context from a client without BuildKit.
@@ -89,9 +87,6 @@ func applyContainerignore(ctx context.Context, sent *llb.State, files gateway.Re
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading context: %w", err)
-	}
-	if text, err = textfile.Unwrap(text); err != nil {
-		return nil, fmt.Errorf("invalid %s: %w", containerignore, err)
 	}
 	patterns, err := ignorefile.ReadAll(bytes.NewReader(text))
 	if err != nil {

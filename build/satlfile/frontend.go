@@ -112,7 +112,7 @@ func (t *translator) ranges(info *pb.SourceInfo, of []*pb.Range) []*pb.Range {
 	return ranges
 }
 
-// reader decodes the build file and .dockerignore when the frontend reads them, and translates the build file.
+// reader decodes and translates the build file when the frontend reads it.
 type reader struct {
 	client.Reference
 	t *translator
@@ -121,15 +121,11 @@ type reader struct {
 // ReadFile implements client.Reference.
 func (r reader) ReadFile(ctx context.Context, req client.ReadRequest) ([]byte, error) {
 	text, err := r.Reference.ReadFile(ctx, req)
-	ignores := strings.HasSuffix(req.Filename, ".dockerignore")
-	if err != nil || !isWhole(text, req.Range) || !ignores && !strings.EqualFold(req.Filename, r.t.file) {
+	if err != nil || !isWhole(text, req.Range) || !strings.EqualFold(req.Filename, r.t.file) {
 		return text, err
 	}
 	if text, err = textfile.Unwrap(text); err != nil {
 		return nil, fmt.Errorf("%s: %w", req.Filename, err)
-	}
-	if ignores {
-		return text, nil
 	}
 	d, err := Translate(req.Filename, text, r.t.BuildOpts().Opts["build-arg:"+ABIArg])
 	if err != nil {

@@ -42,7 +42,6 @@ func (c *Config) readFile(path string) (keys []string, err error) {
 }
 
 func (c *Config) decode(data []byte) (keys []string, err error) {
-	guess := textfile.Guess(data)
 	if data, err = textfile.Decode(data); err != nil {
 		return nil, err
 	}
@@ -63,9 +62,6 @@ func (c *Config) decode(data []byte) (keys []string, err error) {
 	notes, err := file.apply(c)
 	if err := cmp.Or(err, checkKeys(keys)); err != nil {
 		return nil, err
-	}
-	if guess != "" {
-		notes = append(notes, guess)
 	}
 	c.notes = strings.Join(notes, "\n")
 	return keys, nil

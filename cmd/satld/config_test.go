@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"satld/cluster/peers"
-	"satld/internal/util/textfile"
+	"satld/test/testutil"
 )
 
 func writeConfig(t *testing.T, text string) string {
@@ -36,7 +36,7 @@ func TestFlagsWinOverFile(t *testing.T) {
 }
 
 func TestFileInEveryEncoding(t *testing.T) {
-	for _, text := range textfile.Encodings("state_dir = \"/srv/büro\"\r\n\r\n") {
+	for _, text := range testutil.Encodings("state_dir = \"/srv/büro\"\r\n\r\n") {
 		if c, err := load("linux", []string{"--config", writeConfig(t, string(text))}); err != nil || c.StateDir != "/srv/büro" {
 			t.Errorf("%q: %q, %v", text, c.StateDir, err)
 		}

@@ -41,7 +41,7 @@ func TestStatusFile(t *testing.T) {
 		{"blank lines", "\nhealthy\n \n1771234567\n\n", "healthy", ""},
 		{"a byte order mark", "\ufeffhealthy\r\n1771234567\r\n\r\n", "healthy", ""},
 		{"UTF-16", "\xff\xfe" + strings.Join(strings.Split("healthy\r\n1771234567", ""), "\x00") + "\x00", "healthy", ""},
-		{"half of UTF-16", "\xff\xfeh", "malformed", "the text is damaged UTF-16: save it as UTF-8"},
+		{"half of UTF-16", "\xff\xfeh", "malformed", "line 1 is damaged UTF-16: save the file as UTF-8"},
 		{"long", "healthy\n1771234567" + strings.Repeat(" ", 300), "malformed", "it is longer than 256 bytes"},
 	} {
 		if word, problem := parseStatus([]byte(c.text), now); word != c.word || problem != c.problem {

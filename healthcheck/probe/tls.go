@@ -12,6 +12,9 @@ import (
 	"net"
 	"time"
 
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
 	"satld/internal/util/textfile"
 )
 
@@ -112,12 +115,12 @@ func readCA(root, name string) (*x509.CertPool, error) {
 		pool.AddCert(cert)
 		return pool, nil
 	}
-	text, err := textfile.Decode(data)
+	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data) // comments may be in any encoding
 	if err != nil {
 		return nil, err
 	}
 	var trimmed []byte // package pem skips indented blocks, as they are pasted from YAML
-	for line := range bytes.Lines(text) {
+	for line := range bytes.Lines(textfile.UnixLines(text)) {
 		trimmed = append(append(trimmed, bytes.TrimSpace(line)...), '\n')
 	}
 	if !pool.AppendCertsFromPEM(trimmed) {

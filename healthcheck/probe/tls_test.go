@@ -57,7 +57,7 @@ func TestHTTPS(t *testing.T) {
 	root := t.TempDir()
 	for name, data := range map[string][]byte{
 		"ca": ca.PEM, "other": other.PEM, "key": ca.KeyPEM, "der": ca.Leaf.Raw, "huge": make([]byte, MaxCA+1),
-		"pasted": bytes.ReplaceAll(fmt.Appendf(nil, "\ufeff%s%s", other.PEM, ca.PEM), []byte("\n"), []byte("\r\n  ")),
+		"pasted": bytes.ReplaceAll(fmt.Appendf(nil, "\ufeff# Soci\xe9t\xe9\n%s%s\x00", other.PEM, ca.PEM), []byte("\n"), []byte("\r\n  ")),
 	} {
 		must(t, os.WriteFile(filepath.Join(root, name), data, 0o600))
 	}

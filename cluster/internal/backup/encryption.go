@@ -7,13 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 
 	"filippo.io/age"
-	"golang.org/x/text/unicode/norm"
-
-	"satld/internal/util/textfile"
 )
 
 const (
@@ -62,42 +57,11 @@ func Decrypt(r io.Reader, passphrase func() (string, error)) (io.Reader, error) 
 		with = append(with, identity)
 	}
 	content, err := age.Decrypt(in, with...)
-	if errors.As(err, new(*age.NoIdentityMatchError)) {
+	if len(with) == 0 || errors.As(err, new(*age.NoIdentityMatchError)) {
 		return nil, errors.New("decrypt backup: wrong passphrase; with autolock, it is the unlock key that the cluster had at the time")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("decrypt backup: %w", err)
 	}
 	return content, nil
-}
-
-// passphraseForms returns what a backup may be encrypted with, the likeliest first. input is a typed
-// passphrase, or the undecoded content of its file.
-func passphraseForms(input string) (forms []string) {
-	add := func(all ...string) {
-		for _, form := range all {
-			form = string([]rune(form))                                                                              // JSON replaced each invalid byte in this way
-			if form != "" && !slices.Contains(forms, form) && (len(forms) == 0 || !strings.Contains(form, "\x00")) { // the API refuses NUL
-				forms = append(forms, form)
-			}
-		}
-	}
-	// Earlier clients sent the bytes of a file's first line.
-	undecoded := func(file string) string {
-		line, _, _ := strings.Cut(file, "\n")
-		return strings.TrimRight(line, "\r")
-	}
-	line, err := textfile.FirstLine([]byte(input))
-	if err != nil { // they took files that are not text, too
-		line = undecoded(input)
-	}
-	add(line, undecoded(input), norm.NFC.String(line), norm.NFD.String(line))
-	add(input, strings.TrimRight(input, "\r\n")) // the API accepts line ends in a passphrase
-	for _, end := range []string{"\r\n", "\n", ""} {
-		add(line + end)
-		for _, file := range textfile.Encodings(line + end) {
-			add(undecoded(string(file)))
-		}
-	}
-	return forms
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"go.yaml.in/yaml/v3"
 
-	"satld/internal/util/textfile"
+	"satld/test/testutil"
 )
 
 type files = map[string]string
@@ -53,10 +53,10 @@ func TestVariablesInEveryEncoding(t *testing.T) {
 `}
 	want := files{"PASSWORD": "sécret", "SHELL_WINS": "shell", "PRICE": "$5 ${PW}", "EMPTY": "", "LITERAL": "$PW",
 		"QUOTED": "ä b", "N": "1", "M": "2", "SUM": "1+2", "RAW": `"ö" # $N`}
-	for i := range textfile.Encodings(project[".env"]) {
+	for i := range testutil.Encodings(project[".env"]) {
 		saved, got := files{}, files{}
 		for name, text := range project {
-			saved[name] = string(textfile.Encodings(strings.ReplaceAll(text, "\n", "\r\n"))[i])
+			saved[name] = string(testutil.Encodings(strings.ReplaceAll(text, "\n", "\r\n"))[i])
 		}
 		p, _, err := load(t, Options{}, saved)
 		if err != nil {
@@ -67,6 +67,20 @@ func TestVariablesInEveryEncoding(t *testing.T) {
 		}
 		if !maps.Equal(got, want) {
 			t.Errorf("encoding %d: %q, want %q", i, got, want)
+		}
+	}
+}
+
+func TestFilesThatAreNotUTF8(t *testing.T) {
+	const web = "services: {web: {image: app, environment: [A], env_file: [a.env, {path: raw.env, format: raw}], label_file: labels}}\n"
+	for name, text := range map[string]string{
+		"compose.yaml": web + "# \xe9\n", ".env": "B=1\nA=s\xe9cret\n", "a.env": "B=1\nC=s\xe9cret\n", "raw.env": "B=1\nD\x00=\x00", "labels": "b=1\nc=\xe9\n",
+	} {
+		project := files{"compose.yaml": web, ".env": "", "a.env": "", "raw.env": "", "labels": ""}
+		project[name] = text
+		_, _, err := load(t, Options{}, project)
+		if err == nil || !strings.Contains(err.Error(), name+": line 2 ") || strings.Contains(err.Error(), "cret") {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

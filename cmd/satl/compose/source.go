@@ -7,6 +7,7 @@ package compose
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -79,7 +80,8 @@ func (o Options) Find(stdin io.Reader) (*Source, error) {
 	}
 	s.Checkout = checkout.New(s.details.WorkingDir, cmp.Or(found.ConfigPaths...))
 	s.lines = fileline.Files{Dir: s.details.WorkingDir, Env: s.details.LookupEnv, EnvFile: cmp.Or(cmp.Or(o.EnvFiles...), ".env beside the Compose file")}
-	needsEnv := len(o.EnvFiles) > 0
+	// A file in another encoding may still be meant for Compose, and name the project.
+	needsEnv := len(o.EnvFiles) > 0 || errors.Is(envErr, textfile.ErrEncoding)
 	for _, name := range found.ConfigPaths {
 		text, err := readComposeFile(name, stdin, &s.lines)
 		if err != nil {
@@ -187,9 +189,6 @@ func decode(r io.Reader, name string) ([]byte, error) {
 	text, err := textfile.Decode(data)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	if guess := textfile.Guess(data); guess != "" {
-		logrus.Warnf("%s: %s", name, guess)
 	}
 	return text, nil
 }

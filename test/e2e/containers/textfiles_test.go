@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/util/textfile"
 	"satld/test/e2e/internal/harness"
+	"satld/test/testutil"
 )
 
 func TestBackupsRestore(t *testing.T) {
@@ -25,13 +25,20 @@ func TestBackupsRestore(t *testing.T) {
 		}
 	}
 	d.Docker("node", "ls")
-	for _, text := range textfile.Encodings("pass wörd\r\n") {
+	for _, text := range testutil.Encodings("pass wörd\r\n") {
 		harness.WriteFile(t, file, string(text))
 		if out, code := d.Satl("swarm", "backup", "--passphrase-file", file, backup); code != 0 || strings.Contains(out, "not encrypted") {
 			t.Fatalf("backup with %q: %s", text, out)
 		}
 		restore(string(text))
 		restore("pass wörd\n")
+	}
+	for _, former := range []string{"pass w\xf6rd\r\n", string(testutil.Encodings("pass wörd\r\n")[2][2:])} { // Windows-1252, and UTF-16 without its mark
+		restore(former)
+		harness.WriteFile(t, file, former)
+		if out, code := d.Satl("swarm", "backup", "--passphrase-file", file, backup); code == 0 || !strings.Contains(out, file+": line 1 ") {
+			t.Errorf("backup with %q: %s", former, out)
+		}
 	}
 	harness.WriteFile(t, file, "word \n")
 	if out, _ := d.Satl("swarm", "backup", "--passphrase-file", file, backup); !strings.Contains(out, "white space") {
@@ -69,10 +76,10 @@ func TestBuildFilesInEveryEncoding(t *testing.T) {
 	harness.Parallel(t)
 	d := harness.NewDaemon(t)
 	for name, label := range map[string]string{"Dockerfile": `"a b"`, "Satlfile": "a b"} {
-		for i, text := range textfile.Encodings("FROM scratch\r\nCOPY . /\r\nLABEL l=" + label + "\r\n") {
+		for i, text := range testutil.Encodings("FROM scratch\r\nCOPY . /\r\nLABEL l=" + label + "\r\n") {
 			dir := t.TempDir()
 			harness.WriteFile(t, filepath.Join(dir, name), string(text))
-			harness.WriteFile(t, filepath.Join(dir, ".dockerignore"), string(textfile.Encodings("private\r\n")[i]))
+			harness.WriteFile(t, filepath.Join(dir, ".dockerignore"), string(testutil.Encodings("private\r\n")[i]))
 			harness.WriteFile(t, filepath.Join(dir, "private"), "do not copy")
 			if out, code := d.Satl("build", "-t", "built", dir); code != 0 {
 				t.Fatalf("%s %q: %s", name, text, out)
@@ -83,6 +90,20 @@ func TestBuildFilesInEveryEncoding(t *testing.T) {
 			if strings.Contains(d.Docker("export", d.Docker("create", "built", "none")), "do not copy") {
 				t.Errorf(".dockerignore in encoding %d has no effect", i)
 			}
+		}
+	}
+}
+
+// BuildKit would take an ignore file that it cannot read for a missing one, and copy everything.
+func TestIgnoreFileThatIsNotUTF8EndsTheBuild(t *testing.T) {
+	harness.Parallel(t)
+	d := harness.NewDaemon(t)
+	for name, text := range map[string]string{".dockerignore": "a\x00\n\x00", ".containerignore": "priv\xe9\n", "Dockerfile.dockerignore": "priv\xe9\n"} {
+		dir := t.TempDir()
+		harness.WriteFile(t, filepath.Join(dir, "Dockerfile"), "FROM scratch\nCOPY . /\n")
+		harness.WriteFile(t, filepath.Join(dir, name), text)
+		if out, code := d.Satl("build", dir); code == 0 || !strings.Contains(out, name+": line 1 ") {
+			t.Errorf("%s: exit %d: %s", name, code, out)
 		}
 	}
 }

@@ -135,10 +135,13 @@ func readURL(docker command.Streams, file string) (string, error) {
 		return "", err
 	}
 	line, err := textfile.FirstLine(head)
-	if line = strings.TrimSpace(line); err == nil && line == "" {
-		err = errors.New("the first line is empty")
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", file, err)
 	}
-	return line, err
+	if line = strings.TrimSpace(line); line == "" {
+		return "", errors.New("the first line is empty")
+	}
+	return line, nil
 }
 
 func newNotifyTest(docker command.Cli) *cobra.Command {

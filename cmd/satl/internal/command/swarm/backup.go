@@ -70,9 +70,6 @@ func readPassphrase(docker command.Streams, file string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read the passphrase in %s: %w", file, err)
 	}
-	if guess := textfile.Guess(head); guess != "" {
-		output.PrintLine(docker.Err(), "WARNING: %s: %s", file, guess)
-	}
 	if line == "" {
 		return "", fmt.Errorf("the first line of %s is empty: want a passphrase", file)
 	}
