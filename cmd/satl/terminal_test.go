@@ -14,6 +14,10 @@ import (
 
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/image"
+	"github.com/docker/docker/api/types/network"
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/docker/docker/api/types/system"
 	"github.com/spf13/cobra"
 
 	"satld/cmd/satl/internal/cmdtree"
@@ -152,6 +156,51 @@ web:1.2  Up 21 seconds (healthy)  shop_web.3.p8hlwei0xvma34twhrb8aytcs
 		piped, _, _ := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, strings.Fields(line)...)
 		if got, _ := onTerminal(t, d, columns, line); got != piped {
 			t.Errorf("satl %s on %d columns:\n%sin a pipe:\n%s", line, columns, got, piped)
+		}
+	}
+}
+
+// On a terminal, satl lays out the rows of docker's lists itself. In a pipe, docker's formatter does.
+func TestTablesOnAWideTerminalAreDockers(t *testing.T) {
+	t.Parallel()
+	past := time.Now().Add(-50 * time.Hour)
+	meta, named := swarm.Meta{CreatedAt: past.Add(-time.Hour * 100), UpdatedAt: past}, swarm.Annotations{Name: "shop_web"}
+	node := swarm.Node{
+		ID: "n1", Description: swarm.NodeDescription{Hostname: "vm", Engine: swarm.EngineDescription{EngineVersion: "1.2"}},
+		Spec: swarm.NodeSpec{Availability: "active"}, Status: swarm.NodeStatus{State: "ready"}, ManagerStatus: &swarm.ManagerStatus{Leader: true},
+	}
+	spec := swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: "web:1"}}
+	port := swarm.PortConfig{Name: "127.0.0.1", Protocol: "tcp", TargetPort: 80, PublishedPort: 8080, PublishMode: "ingress"}
+	web := swarm.Service{
+		ID: "0123456789abcdefghijklmno", Spec: swarm.ServiceSpec{Annotations: named, TaskTemplate: spec, Mode: swarm.ServiceMode{Global: &swarm.GlobalService{}}},
+		Endpoint: swarm.Endpoint{Ports: []swarm.PortConfig{port}}, ServiceStatus: &swarm.ServiceStatus{RunningTasks: 1, DesiredTasks: 2},
+	}
+	task := swarm.Task{ID: "t", ServiceID: "s", NodeID: "n1", Slot: 1, Spec: spec, DesiredState: "shutdown", Status: swarm.TaskStatus{State: "failed", Timestamp: past, Err: "exit 1"}}
+	earlier := task
+	earlier.ID = "u"
+	d, _ := daemontest.Answering(t, map[string]any{
+		"GET /containers/json": []container.Summary{{
+			ID: "163cfbb1325d00", Names: []string{"/web"}, Image: "web:1", Command: "echo \u4e16\u754c", Created: past.Unix(), Status: "Up", SizeRw: 5,
+			Ports: []container.Port{{PrivatePort: 80, Type: "tcp"}},
+		}},
+		"GET /services": []swarm.Service{web}, "GET /services/s": web, "GET /tasks": []swarm.Task{task, earlier},
+		"GET /nodes": []swarm.Node{node, {ID: "n2"}}, "GET /nodes/n1": node, "GET /info": system.Info{Swarm: swarm.Info{NodeID: "n1"}},
+		"GET /images/json":        []image.Summary{{ID: "sha256:ab", RepoTags: []string{"web:1"}, RepoDigests: []string{"web@sha256:" + strings.Repeat("a", 64)}, Created: past.Unix(), Size: 7}, {ID: "sha256:cd"}},
+		"GET /images/web/history": []image.HistoryResponseItem{{ID: "ab", Created: past.Unix(), CreatedBy: "RUN make", Size: 7000, Comment: "first"}},
+		"GET /networks":           []network.Summary{{ID: "n", Name: "shop", Driver: "overlay", Scope: "swarm"}},
+		"GET /secrets":            []swarm.Secret{{ID: "s", Meta: meta, Spec: swarm.SecretSpec{Annotations: named, Driver: &swarm.Driver{Name: "vault"}}}},
+		"GET /configs":            []swarm.Config{{ID: "c", Meta: meta, Spec: swarm.ConfigSpec{Annotations: named}}},
+	})
+	empty, _ := daemontest.Answering(t, map[string]any{"GET /services": []string{}})
+	for line, d := range map[string]*daemontest.Daemon{
+		"ps": d, "ps --size": d, "service ls": d, "stack services shop": d, "node ls": d, "node ps n1": d, "node ps n1 nosuch": d, "images": d, "images --digests": d,
+		"network ls": d, "secret ls": d, "config ls": d, "history web": d, "history --human=false web": d, "context ls": d,
+		"service ls -f name=none": empty, "stack services none": empty,
+	} {
+		piped, stderr, code := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, strings.Fields(line)...)
+		got, gotCode := onTerminal(t, d, 250, line)
+		if got != piped+stderr || gotCode != code || (code != 0) != strings.Contains(line, "nosuch") {
+			t.Errorf("satl %s: exit %d:\n%sin a pipe, exit %d:\n%s%s", line, gotCode, got, code, piped, stderr)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/charmbracelet/x/ansi"
 	"github.com/docker/cli/cli"
 	"github.com/docker/cli/cli/command/formatter"
 	"github.com/docker/cli/templates"
@@ -37,7 +38,7 @@ type Row struct{}
 func (Row) FullHeader() any { return nil }
 
 // PrintRows prints objects with a template, or with the given table if format is empty.
-func PrintRows(out io.Writer, format, table string, header formatter.SubHeaderContext, rows []formatter.SubContext) error {
+func PrintRows[R formatter.SubContext](out io.Writer, format, table string, header formatter.SubHeaderContext, rows []R) error {
 	if format == "" || format == formatter.TableFormatKey {
 		format = table
 	}
@@ -149,10 +150,10 @@ func IsPretty(cmd *cobra.Command) bool {
 // Clip shortens text to the width of a column, unless noTrunc is set.
 func Clip(text string, width int, noTrunc bool) string {
 	text = Printable(text)
-	if runes := []rune(text); !noTrunc && len(runes) > width {
-		return string(runes[:width-3]) + "..."
+	if noTrunc {
+		return text
 	}
-	return text
+	return ansi.Truncate(text, width, "...")
 }
 
 // Plural returns a count with its noun: "1 task", "2 tasks".

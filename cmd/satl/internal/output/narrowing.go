@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mattn/go-runewidth"
+	"github.com/charmbracelet/x/ansi"
 )
 
 const (
@@ -49,10 +49,10 @@ func CutImage(heading string) Narrowing {
 
 // ShortenImage cuts the name of an image to a width. It gives up the registry and the path first.
 func ShortenImage(name string, width int) string {
-	if runewidth.StringWidth(name) <= width {
+	if ansi.StringWidth(name) <= width {
 		return name
 	}
-	return runewidth.Truncate(path.Base(name), width, "...")
+	return ansi.Truncate(path.Base(name), width, "...")
 }
 
 // WrapLast wraps the last column between its words.

@@ -5,12 +5,11 @@ package output
 import (
 	"cmp"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
-	"github.com/mattn/go-runewidth"
+	"github.com/charmbracelet/x/ansi"
+	"github.com/docker/cli/cli/command/formatter/tabwriter"
 
 	"satld/internal/host/display"
 	"satld/internal/util/escape"
@@ -25,16 +24,21 @@ type Column []string
 // Width returns that of the widest cell.
 func (c Column) Width() (width int) {
 	for _, cell := range c {
-		width = max(width, runewidth.StringWidth(cell))
+		width = max(width, ansi.StringWidth(cell))
 	}
 	return width
+}
+
+// Pad adds spaces to a text until it has a width.
+func Pad(text string, width int) string {
+	return text + strings.Repeat(" ", max(width-ansi.StringWidth(text), 0))
 }
 
 // Cells returns the cells of a row, each with its Gap. It skips columns that are nil.
 func Cells(columns []Column, row int) (line string) {
 	for _, c := range columns {
 		if c != nil {
-			line += runewidth.FillRight(c[row], c.Width()) + Gap
+			line += Pad(c[row], c.Width()) + Gap
 		}
 	}
 	return line
@@ -55,10 +59,28 @@ func (t Table) Print(out io.Writer, steps ...Narrowing) error {
 	return err
 }
 
+// Without returns the table without a column.
+func (t Table) Without(heading string) Table {
+	i := slices.Index(t[0], heading)
+	if i < 0 {
+		return t
+	}
+	var rest Table
+	for _, cells := range t {
+		rest.Add(slices.Concat(cells[:i], cells[i+1:])...)
+	}
+	return rest
+}
+
 // Text returns the table after as many of the steps as it needs to fit a width. A width of 0 is no limit.
-func (t Table) Text(width int, steps ...Narrowing) string {
+func (t Table) Text(width int, steps ...Narrowing) string { return t.text(0, width, steps) }
+
+// DockerText is like Text, but a table that fits has the wider columns of docker's commands.
+func (t Table) DockerText(width int, steps ...Narrowing) string { return t.text(10, width, steps) }
+
+func (t Table) text(leastColumn, width int, steps []Narrowing) string {
 	var whole strings.Builder
-	w := tabwriter.NewWriter(&whole, 0, 0, 3, ' ', 0)
+	w := tabwriter.NewWriter(&whole, leastColumn, 0, 3, ' ', 0)
 	escaped := make(Table, len(t))
 	for i, cells := range t {
 		PrintCells(w, cells...)
@@ -70,27 +92,6 @@ func (t Table) Text(width int, steps ...Narrowing) string {
 		return whole.String()
 	}
 	return narrow(escaped, width, steps)
-}
-
-var heading = regexp.MustCompile(`\S+( \S+)*`)
-
-// FitAligned is like Text for a table of docker's commands, which give out only their aligned text.
-func FitAligned(text string, width int, steps ...Narrowing) string {
-	if fits(text, width) {
-		return text
-	}
-	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
-	starts := heading.FindAllStringIndex(lines[0], -1)
-	var t Table
-	for _, line := range lines {
-		cells := make([]string, len(starts))
-		for i, at := range slices.Backward(starts) {
-			before := runewidth.Truncate(line, at[0], "")
-			cells[i], line = strings.TrimRight(line[len(before):], " "), before
-		}
-		t.Add(escape.Lines(cells)...)
-	}
-	return narrow(t, width, steps)
 }
 
 func fits(text string, width int) bool {

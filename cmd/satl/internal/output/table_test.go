@@ -35,10 +35,15 @@ db\x1b  postgres:17
 	}
 }
 
-func TestFitAlignedFindsTheCells(t *testing.T) {
-	const aligned = "IMAGE ID   COMMAND    PORTS     NAMES\nabc        \u4e16\u754c   x             web\ndef                   80/tcp\n"
-	if got := FitAligned(aligned, 30, Drop("IMAGE ID")); got != "COMMAND   PORTS   NAMES\n\u4e16\u754c   x          web\n          80/tcp\n" {
-		t.Errorf("got\n%s", got)
+func TestWideCharactersAreAligned(t *testing.T) {
+	table := Table{{"IMAGE ID", "COMMAND", "PORTS", "NAMES"}, {"abc", "\u4e16\u754c   x", "", "web"}, {"def", "", "80/tcp", ""}}
+	for width, want := range map[int]string{
+		0:  "IMAGE ID   COMMAND    PORTS     NAMES\nabc        \u4e16\u754c   x             web\ndef                   80/tcp    \n",
+		30: "COMMAND   PORTS   NAMES\n\u4e16\u754c   x          web\n          80/tcp\n",
+	} {
+		if got := table.DockerText(width, Drop("IMAGE ID")); got != want {
+			t.Errorf("%d columns:\n%s", width, got)
+		}
 	}
 }
 

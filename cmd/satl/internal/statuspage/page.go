@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/charmbracelet/x/ansi"
 	"github.com/docker/cli/cli/streams"
-	"github.com/mattn/go-runewidth"
 
 	"satld/internal/host/display"
 )
@@ -41,7 +41,7 @@ type Page struct {
 func (p Page) String() string { return strings.Join(p.Lines, "\n") + "\n" }
 
 // holds reports whether text fits into one line.
-func (p Page) holds(text string) bool { return p.Width == 0 || runewidth.StringWidth(text) <= p.Width }
+func (p Page) holds(text string) bool { return p.Width == 0 || ansi.StringWidth(text) <= p.Width }
 
 func (p Page) fits() bool { return p.Height == 0 || len(p.Lines) <= p.Height }
 

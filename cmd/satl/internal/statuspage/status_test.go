@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/charmbracelet/x/ansi"
 	"github.com/docker/docker/api/types/swarm"
-	"github.com/mattn/go-runewidth"
 
 	"satld/api/satl"
 	"satld/cmd/satl/internal/daemontest"
@@ -34,7 +34,7 @@ func TestSixCausesFitOnOneScreen(t *testing.T) {
 			}
 		}
 		for _, line := range p.Lines {
-			if runewidth.StringWidth(line) > terminal.Width {
+			if ansi.StringWidth(line) > terminal.Width {
 				t.Errorf("too wide: %s", line)
 			}
 		}

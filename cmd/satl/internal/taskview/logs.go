@@ -3,25 +3,20 @@
 package taskview
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
-	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/charmbracelet/x/ansi"
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/swarm"
-	"github.com/docker/docker/pkg/stdcopy"
-	"github.com/mattn/go-runewidth"
 	"github.com/spf13/cobra"
 
-	"satld/cmd/satl/internal/cmdtree"
 	"satld/cmd/satl/internal/lifecycle"
 	"satld/cmd/satl/internal/output"
 	"satld/internal/host/display"
@@ -61,12 +56,9 @@ func NewLogs(cmd *cobra.Command, docker command.Cli, services []swarm.Service, n
 	}
 	other := func(t lifecycle.Task) bool { return !selects(t) }
 	view.Present, view.Past = slices.DeleteFunc(view.Present, other), slices.DeleteFunc(view.Past, other)
-	l := &Logs{docker: docker, view: view, selects: selects, prefixes: map[string]string{}, options: container.LogsOptions{
-		ShowStdout: true, ShowStderr: true, Details: true, Follow: cmdtree.IsSet(cmd, "follow"), Timestamps: cmdtree.IsSet(cmd, "timestamps"),
-		Since: cmd.Flag("since").Value.String(), Tail: cmd.Flag("tail").Value.String(),
-	}}
+	l := &Logs{docker: docker, view: view, selects: selects, prefixes: map[string]string{}, options: logOptions(cmd)}
 	for _, t := range view.Present {
-		l.width = max(l.width, runewidth.StringWidth(l.source(t)))
+		l.width = max(l.width, ansi.StringWidth(l.source(t)))
 	}
 	for _, t := range view.Present {
 		l.prefixes[t.ID] = l.prefix(t)
@@ -115,7 +107,7 @@ func (l *Logs) prefix(t lifecycle.Task) string {
 	if hasEnded(t) || isStopping(t) {
 		text, tone = fmt.Sprintf("%s (%s %.*s)", text, state(t), markID, t.ID), display.Faint
 	}
-	return display.Of(l.docker.Out()).Paint(tone, runewidth.FillRight(text, l.width)) + " | "
+	return display.Of(l.docker.Out()).Paint(tone, output.Pad(text, l.width)) + " | "
 }
 
 // Copy prints the output of one of the services, whose tasks have no terminal. It can run for several at a time.
@@ -125,31 +117,11 @@ func (l *Logs) Copy(ctx context.Context, s swarm.Service) error {
 		return err
 	}
 	defer body.Close()
-	to := func(out io.Writer) io.Writer {
-		return lineWriter(func(line []byte) error { return l.print(ctx, out, s, line) })
-	}
-	_, err = stdcopy.StdCopy(to(l.docker.Out()), to(l.docker.Err()), body)
-	return err
+	return copyLines(l.docker, body, l.options.Timestamps, func(out io.Writer, line logLine) error { return l.print(ctx, out, s, line) })
 }
 
-// lineWriter gets one line with each write, as stdcopy passes on the daemon's frames.
-type lineWriter func(line []byte) error
-
-func (w lineWriter) Write(line []byte) (int, error) { return len(line), w(line) }
-
-// print prints a line of the form [TIME] DETAILS TEXT.
-func (l *Logs) print(ctx context.Context, out io.Writer, s swarm.Service, line []byte) error {
-	var stamp []byte
-	if l.options.Timestamps {
-		end := bytes.IndexByte(line, ' ') + 1
-		stamp, line = line[:end], line[end:]
-	}
-	details, text, _ := bytes.Cut(line, []byte(" "))
-	attributes, err := url.ParseQuery(strings.ReplaceAll(string(details), ",", "&"))
-	if err != nil {
-		return fmt.Errorf("read the task of a log line: %w", err)
-	}
-	id := attributes.Get("com.docker.swarm.task.id")
+func (l *Logs) print(ctx context.Context, out io.Writer, s swarm.Service, line logLine) error {
+	id := line.taskID
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, known := l.prefixes[id]; !known { // it has started since, or is not selected
@@ -159,12 +131,12 @@ func (l *Logs) print(ctx context.Context, out io.Writer, s swarm.Service, line [
 		}
 		l.prefixes[id] = ""
 		if t := (lifecycle.Task{Task: plain, Service: s}); l.selects(t) {
-			l.prefixes[id] = runewidth.FillRight(l.source(t), l.width) + " | "
+			l.prefixes[id] = output.Pad(l.source(t), l.width) + " | "
 		}
 	}
 	if l.prefixes[id] == "" {
 		return nil
 	}
-	_, err = fmt.Fprintf(out, "%s%s%s", stamp, l.prefixes[id], text)
+	_, err := fmt.Fprintf(out, "%s%s%s", line.stamp, l.prefixes[id], line.text)
 	return err
 }

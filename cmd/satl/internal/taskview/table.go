@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/charmbracelet/x/ansi"
 	"github.com/distribution/reference"
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/cli/streams"
 	"github.com/docker/docker/api/types/swarm"
-	"github.com/mattn/go-runewidth"
 
 	"satld/cmd/satl/internal/lifecycle"
 	"satld/cmd/satl/internal/output"
@@ -92,7 +92,7 @@ func (v View) addTasks(p *statuspage.Page, tasks []lifecycle.Task) {
 		}
 	}
 	roomForImage := func() int {
-		return p.Width - runewidth.StringWidth(output.Cells([]output.Column{ids, names, nodes, states}, 0)+output.Gap) - widestPort.Width()
+		return p.Width - ansi.StringWidth(output.Cells([]output.Column{ids, names, nodes, states}, 0)+output.Gap) - widestPort.Width()
 	}
 	if p.Width > 0 {
 		if roomForImage() < min(images.Width(), leastImage) {
@@ -106,7 +106,7 @@ func (v View) addTasks(p *statuspage.Page, tasks []lifecycle.Task) {
 	p.Lines = append(p.Lines, output.Cells(columns, 0)+widestPort[0])
 	for i, t := range tasks {
 		line, ports := output.Cells(columns, i+1), strings.Join(portsOf(t), ", ")
-		switch fits := p.Width == 0 || runewidth.StringWidth(line)+widestPort.Width() <= p.Width; {
+		switch fits := p.Width == 0 || ansi.StringWidth(line)+widestPort.Width() <= p.Width; {
 		case ports == "":
 			p.Lines = append(p.Lines, strings.TrimRight(line, " "))
 		case fits:
@@ -124,7 +124,7 @@ func (v View) addEnded(p *statuspage.Page, tasks []lifecycle.Task) {
 	columns := []output.Column{newColumn("ID", tasks, shortID), newColumn("NAME", tasks, v.slot), v.nodeColumn(tasks), newColumn("STATE", tasks, v.stateAndAge)}
 	for i, t := range tasks {
 		line := output.Cells(columns, i+1)
-		if why := note(t); p.Width == 0 || runewidth.StringWidth(line+why) <= p.Width {
+		if why := note(t); p.Width == 0 || ansi.StringWidth(line+why) <= p.Width {
 			p.Lines = append(p.Lines, strings.TrimRight(line+why, " "))
 			continue
 		}

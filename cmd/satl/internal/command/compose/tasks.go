@@ -26,14 +26,15 @@ import (
 	satlcontainer "satld/cmd/satl/internal/command/container"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/deployment"
+	"satld/cmd/satl/internal/lifecycle"
 	"satld/cmd/satl/internal/taskview"
 )
 
-// newComposeLogs returns `satl compose logs`, which runs `service logs` for several services at once.
+// newComposeLogs returns `satl compose logs`, which is `service logs` for several services at once.
 func newComposeLogs(docker command.Cli, project inProject, file *pflag.Flag) *cobra.Command {
 	cmd := &cobra.Command{Use: "logs [OPTIONS] [SERVICE...]", Short: "Show the output of the project's services"}
-	newLogs := func(c command.Cli) *cobra.Command { return cmdtree.Find(service.NewServiceCommand(c), "logs") } //nolint:staticcheck // no replacement
-	passed, theirs := []string{"follow", "since", "tail", "timestamps"}, newLogs(docker)
+	newLogs := func() *cobra.Command { return cmdtree.Find(service.NewServiceCommand(docker), "logs") } //nolint:staticcheck // no replacement
+	passed, theirs := []string{"follow", "since", "tail", "timestamps"}, newLogs()
 	for _, name := range passed {
 		cmd.Flags().AddFlag(theirs.Flag(name))
 	}
@@ -57,50 +58,61 @@ func newComposeLogs(docker command.Cli, project inProject, file *pflag.Flag) *co
 		if err != nil {
 			return err
 		}
-		aligned := &alignedLogs{Cli: docker, timestamps: cmd.Flag("timestamps").Value.String() == "true"}
-		if err := aligned.measure(cmd.Context(), services); err != nil {
-			return err
-		}
 		var marked *taskview.Logs
+		var piped *taskview.PipedLogs
 		if !*raw && taskview.ShowsLogs(docker) {
-			if marked, err = taskview.NewLogs(cmd, docker, services, deploy.Key, named.has); err != nil {
-				return err
-			}
+			marked, err = taskview.NewLogs(cmd, docker, services, deploy.Key, named.has)
+		} else if !*raw {
+			piped, err = taskview.NewPipedLogs(cmd, docker, services)
+		}
+		if err != nil {
+			return err
 		}
 		group, ctx := errgroup.WithContext(cmd.Context())
 		cmd.SetContext(ctx)
-		show := func(s swarm.Service, id string, more ...string) error {
-			logs, flags := newLogs(aligned), []string{"no-task-ids=true"}
-			if *raw || s.Spec.TaskTemplate.ContainerSpec.TTY {
-				logs, flags = newLogs(docker), []string{"raw=true"}
-			}
+		isRaw := func(s swarm.Service) bool { return *raw || s.Spec.TaskTemplate.ContainerSpec.TTY }
+		showRaw := func(id string, mayFollow bool) error {
+			flags := []string{"raw=true"}
 			for _, name := range passed {
 				flags = append(flags, name+"="+cmd.Flag(name).Value.String())
 			}
-			return cmdtree.RunOther(cmd, logs, []string{id}, append(flags, more...)...)
+			if !mayFollow {
+				flags = append(flags, "follow=false")
+			}
+			return cmdtree.RunOther(cmd, newLogs(), []string{id}, flags...)
 		}
-		isMarked := func(s swarm.Service) bool { return marked != nil && !s.Spec.TaskTemplate.ContainerSpec.TTY }
+		showTask := func(t lifecycle.Task, mayFollow bool) error {
+			if isRaw(t.Service) {
+				return showRaw(t.ID, mayFollow)
+			}
+			return piped.CopyTask(ctx, t, mayFollow)
+		}
+		isMarked := func(s swarm.Service) bool { return marked != nil && !isRaw(s) }
 		for _, tasks := range single {
 			if isMarked(tasks[0].Service) {
 				continue
 			}
 			group.Go(func() error {
 				for _, t := range slices.Backward(tasks[1:]) {
-					if err := show(t.Service, t.ID, "follow=false"); err != nil {
+					if err := showTask(t, false); err != nil {
 						return err
 					}
 				}
-				return show(tasks[0].Service, tasks[0].ID)
+				return showTask(tasks[0], true)
 			})
 		}
 		for _, s := range services {
 			if driver := s.Spec.TaskTemplate.LogDriver; len(args) == 0 && driver != nil && driver.Name == "none" {
 				continue
 			}
-			if isMarked(s) {
+			switch {
+			case isMarked(s):
 				group.Go(func() error { return marked.Copy(ctx, s) })
-			} else if named.hasWhole(deploy.Key(s.Spec)) {
-				group.Go(func() error { return show(s, s.ID) })
+			case !named.hasWhole(deploy.Key(s.Spec)): // its named replicas are shown above
+			case isRaw(s):
+				group.Go(func() error { return showRaw(s.ID, true) })
+			default:
+				group.Go(func() error { return piped.Copy(ctx, s) })
 			}
 		}
 		return group.Wait()

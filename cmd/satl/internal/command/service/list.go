@@ -3,6 +3,7 @@
 package service
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,7 +26,7 @@ func showPortAddresses(c *cobra.Command, docker command.Cli) {
 		if cmdtree.IsSet(cmd, "quiet") || cmd.Flags().Changed("format") || docker.ConfigFile().ServicesFormat != "" {
 			return inner(cmd, args)
 		}
-		bound, err := docker.Client().ServiceList(cmd.Context(), swarm.ServiceListOptions{Filters: filters.NewArgs(filters.Arg("label", portaddr.Label))})
+		bound, err := PortsWithAddresses(cmd.Context(), docker)
 		if err != nil {
 			return err
 		}
@@ -38,11 +39,24 @@ func showPortAddresses(c *cobra.Command, docker command.Cli) {
 	}
 }
 
-// tableWith returns the format of docker's table, with portsColumn for some services.
-func tableWith(services []swarm.Service) string {
+// PortsWithAddresses returns the column PORTS of the services that have a port on one address, by their short IDs.
+func PortsWithAddresses(ctx context.Context, docker command.Cli) (map[string]string, error) {
+	bound, err := docker.Client().ServiceList(ctx, swarm.ServiceListOptions{Filters: filters.NewArgs(filters.Arg("label", portaddr.Label))})
+	if err != nil {
+		return nil, err
+	}
+	ports := map[string]string{}
+	for _, s := range bound {
+		ports[stringid.TruncateID(s.ID)] = portsColumn(s.Endpoint.Ports)
+	}
+	return ports, nil
+}
+
+// tableWith returns the format of docker's table, with other ports for some services.
+func tableWith(ports map[string]string) string {
 	format := "table {{.ID}}\t{{.Name}}\t{{.Mode}}\t{{.Replicas}}\t{{.Image}}\t{{$ports := .Ports}}"
-	for _, s := range services {
-		format += fmt.Sprintf("{{if eq .ID %q}}{{$ports = %q}}{{end}}", stringid.TruncateID(s.ID), portsColumn(s.Endpoint.Ports))
+	for id, cell := range ports {
+		format += fmt.Sprintf("{{if eq .ID %q}}{{$ports = %q}}{{end}}", id, cell)
 	}
 	return format + "{{$ports}}"
 }

@@ -144,7 +144,7 @@ A worker only knows its own volumes: use a manager to see all.`,
 			fmt.Fprintln(docker.Err(), "this node is a worker: only its own volumes are shown")
 		}
 		volumes = slices.DeleteFunc(volumes, func(v satl.Volume) bool { return !matches(v) })
-		var rows []formatter.SubContext
+		var rows []volumeRow
 		for _, v := range volumes {
 			rows = append(rows, newVolumeRow(v, *noTrunc, time.Now()))
 		}
@@ -178,17 +178,17 @@ A worker only knows its own volumes: use a manager to see all.`,
 }
 
 // printVolumes prints the usual table, which fits a terminal unless noTrunc is set.
-func printVolumes(out io.Writer, rows []formatter.SubContext, noTrunc bool) error {
-	var whole strings.Builder
-	if err := output.PrintRows(&whole, "", volumeTable, volumeHeader, rows); err != nil {
-		return err
+func printVolumes(out io.Writer, rows []volumeRow, noTrunc bool) error {
+	table := output.NewTable("NAME", "NODE", "SIZE", "USERS", "SNAPSHOTS", "LAST SNAPSHOT", "STATUS")
+	for _, r := range rows {
+		table.Add(r.Name, r.Node, r.Size, r.Users, r.Snapshots, r.LastSnapshot, r.Status)
 	}
-	text := whole.String()
-	if !noTrunc {
-		text = output.FitAligned(text, display.Of(out).Width(), output.Below("LAST SNAPSHOT"), output.Drop("SNAPSHOTS"), output.WrapLast(),
-			output.Below("USERS"), output.Below("STATUS"), output.Below("NODE"), output.Below("SIZE"))
+	width := display.Of(out).Width()
+	if noTrunc {
+		width = 0
 	}
-	_, err := io.WriteString(out, text)
+	_, err := io.WriteString(out, table.DockerText(width, output.Below("LAST SNAPSHOT"), output.Drop("SNAPSHOTS"), output.WrapLast(),
+		output.Below("USERS"), output.Below("STATUS"), output.Below("NODE"), output.Below("SIZE")))
 	return err
 }
 
