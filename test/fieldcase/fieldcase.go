@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // Run runs test as a subtest for each row that the cases of testdata/cases have

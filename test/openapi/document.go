@@ -5,7 +5,6 @@
 package openapi
 
 import (
-	"bytes"
 	"errors"
 	"maps"
 	"net/http"
@@ -14,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/docker/docker/api/types"
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // Prefix begins the path of each request. The paths in the file lack it.
@@ -114,11 +113,8 @@ func Generate() ([]byte, error) {
 	}}
 	doc.Components.Schemas = g.schemas
 
-	text := bytes.NewBufferString(preamble)
-	enc := yaml.NewEncoder(text)
-	enc.SetIndent(2)
-	err := errors.Join(g.err, enc.Encode(doc), enc.Close())
-	return text.Bytes(), err
+	text, err := yaml.Dump(doc, yaml.WithV3Defaults(), yaml.WithIndent(2), yaml.WithLineWidth(-1))
+	return append([]byte(preamble), text...), errors.Join(g.err, err)
 }
 
 func (r route) operation(g *generator) operation {

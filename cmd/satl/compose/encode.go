@@ -7,8 +7,11 @@ import (
 	"strings"
 	"unicode"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
+
+// layout is that of a Compose file, whose lines are never wrapped.
+var layout = yaml.Options(yaml.WithV3Defaults(), yaml.WithIndent(2), yaml.WithLineWidth(-1))
 
 // YAML returns the project as a stack file.
 func (p *Project) YAML() ([]byte, error) { return marshal(p.Stack) }
@@ -17,9 +20,9 @@ func (p *Project) YAML() ([]byte, error) { return marshal(p.Stack) }
 func marshal[T any](value T) ([]byte, error) {
 	// The library makes a node by writing and parsing text. In the flow style, that has no blocks: see keepText.
 	var wrapper yaml.Node
-	err := wrapper.Encode(struct {
+	err := wrapper.Dump(struct {
 		Value T `yaml:",flow"`
-	}{value})
+	}{value}, layout)
 	if err != nil {
 		return nil, err
 	}
@@ -39,15 +42,17 @@ func useBlockStyle(node *yaml.Node) {
 // encode returns the text of documents.
 func encode(documents ...*yaml.Node) ([]byte, error) {
 	var text bytes.Buffer
-	out := yaml.NewEncoder(&text)
-	out.SetIndent(2)
+	out, err := yaml.NewDumper(&text, layout)
+	if err != nil {
+		return nil, err
+	}
 	for _, document := range documents {
 		keepText(document)
-		if err := out.Encode(document); err != nil {
+		if err := out.Dump(document); err != nil {
 			return nil, err
 		}
 	}
-	err := out.Close()
+	err = out.Close()
 	return text.Bytes(), err
 }
 

@@ -8,7 +8,7 @@ import (
 	"io"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // quoteExtensionKeys makes strings of keys such as 80 in the x- sections of a file, because both loaders refuse

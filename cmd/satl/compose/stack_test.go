@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/sirupsen/logrus"
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 func TestStackReader(t *testing.T) {

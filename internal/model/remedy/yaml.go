@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // entry is a value of a Compose file, as YAML, and the keys that lead to it.
@@ -117,16 +117,11 @@ func unfold(line string) ([]string, error) {
 		return nil, err
 	}
 	useBlocks(&document)
-	var text strings.Builder
-	out := yaml.NewEncoder(&text)
-	out.SetIndent(2)
-	if err := out.Encode(&document); err != nil {
+	text, err := yaml.Dump(&document, yaml.WithV3Defaults(), yaml.WithIndent(2), yaml.WithLineWidth(-1))
+	if err != nil {
 		return nil, err
 	}
-	if err := out.Close(); err != nil {
-		return nil, err
-	}
-	return strings.Split(strings.TrimSuffix(text.String(), "\n"), "\n"), nil
+	return strings.Split(strings.TrimSuffix(string(text), "\n"), "\n"), nil
 }
 
 func useBlocks(n *yaml.Node) {
