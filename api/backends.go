@@ -24,6 +24,7 @@ import (
 	"satld/cluster/networkops"
 	"satld/cluster/volumeops"
 	"satld/image"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/store/storepeek"
 )
 
@@ -84,7 +85,7 @@ func DeclaredApps(from *store.MemoryStore) map[string]apps.Declared {
 	from.View(func(tx store.ReadTx) { services = slices.Collect(storepeek.EachService(tx)) })
 	out := make(map[string]apps.Declared)
 	for _, svc := range services {
-		name := svc.Spec.Annotations.Labels[apps.LabelStack]
+		name := svc.Spec.Annotations.Labels[dockerlabel.Stack]
 		if name == "" {
 			continue
 		}

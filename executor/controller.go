@@ -24,6 +24,7 @@ import (
 	"satld/image"
 	"satld/internal/host/platform"
 	"satld/internal/model/condition"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/replica"
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
@@ -428,7 +429,7 @@ func (c *controller) Condition(state api.TaskState) (cond condition.Condition, t
 				cond.StartLimit, text = rec.Probing().StartTimeout, long
 			}
 			text = cmp.Or(cond.Explain(""), text)
-			if c.task().ServiceAnnotations.Labels[swarmspec.LabelStack] != "" { // other tasks save this write to the store
+			if c.task().ServiceAnnotations.Labels[dockerlabel.Stack] != "" { // other tasks save this write to the store
 				ctr.mu.Lock()
 				cond.PID = ctr.pid
 				ctr.mu.Unlock()

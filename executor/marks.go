@@ -12,9 +12,9 @@ import (
 
 	"github.com/docker/docker/api/types/mount"
 
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/replica"
 	"satld/internal/util/loop"
-	"satld/swarmspec"
 	"satld/volume"
 )
 
@@ -32,7 +32,7 @@ func replicaLabels(r Record, m MountPoint) map[string]string {
 	if task := r.Compose(); task.Stack != "" {
 		task.Mark(r.Replica, target, r.Created).AddTo(labels)
 		if m.Kept() {
-			labels[swarmspec.LabelStack] = task.Stack // so a backup of the project finds it
+			labels[dockerlabel.Stack] = task.Stack // so a backup of the project finds it
 		}
 	}
 	return labels

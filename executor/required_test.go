@@ -14,7 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
-	"satld/swarmspec"
+	"satld/internal/model/dockerlabel"
 	"satld/traffic"
 )
 
@@ -114,7 +114,7 @@ func withDatabase(t *testing.T, name string, test func(t *testing.T, b *bench, t
 			b.traffic.setService("db", true) // not that of the stack
 			b.traffic.setService("shop_db", true)
 			task := webTask(everySecond(3))
-			task.ServiceAnnotations.Labels = map[string]string{healthcheck.LabelRequires: "db", swarmspec.LabelStack: "shop"}
+			task.ServiceAnnotations.Labels = map[string]string{healthcheck.LabelRequires: "db", dockerlabel.Stack: "shop"}
 			test(t, b, task, failingSwitch(b))
 		})
 	})

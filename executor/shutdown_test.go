@@ -14,6 +14,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/util/loop"
 	"satld/swarmspec"
 )
@@ -95,8 +96,8 @@ func TestShutdownStopsClientsFirst(t *testing.T) {
 			}
 			ids = append(ids, id)
 		}
-		run("shop-web", map[string]string{labelComposeProject: "shop", labelComposeService: "web", depends.LabelCompose: "x:service_started:false,db:service_healthy:true"})
-		run("shop-db", map[string]string{labelComposeProject: "shop", labelComposeService: "db"})
+		run("shop-web", map[string]string{dockerlabel.ComposeProject: "shop", dockerlabel.ComposeService: "web", depends.LabelCompose: "x:service_started:false,db:service_healthy:true"})
+		run("shop-db", map[string]string{dockerlabel.ComposeProject: "shop", dockerlabel.ComposeService: "db"})
 		for _, labels := range []map[string]string{
 			{"": "edge", depends.LabelCompose: "gone:service_healthy:false:optional,proxy:service_started:false"},
 			{"": "proxy", swarmspec.LabelAfter: "api"}, {"": "api", "satl.health.requires": "store"}, {"": "store"},

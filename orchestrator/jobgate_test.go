@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/revision"
 	"satld/orchestrator/internal/view"
 	"satld/swarmspec"
@@ -140,7 +141,7 @@ func TestDeployInterruptedBeforeJob(t *testing.T) {
 func TestJobIsAddedOrRemoved(t *testing.T) {
 	simulate(t, 2, func(s *sim) {
 		s.withJob(runsOnce)
-		s.create(simSpec(2, labels(swarmspec.LabelStack, "shop")))
+		s.create(simSpec(2, labels(dockerlabel.Stack, "shop")))
 		s.awaitServing("v1", 2)
 		s.change(inStack("v2"))
 		s.awaitPause("it does not exist")

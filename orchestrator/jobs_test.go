@@ -12,10 +12,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/jobrun"
 	"satld/internal/model/revision"
 	"satld/internal/store/storepeek"
-	"satld/swarmspec"
 )
 
 const deploys = api.UpdateServiceRequest_NONE
@@ -138,7 +138,7 @@ func TestDeployStartsNoScheduledJob(t *testing.T) {
 }
 
 func TestUpdateDuringARun(t *testing.T) {
-	unstacked := labels(swarmspec.LabelStack, "")
+	unstacked := labels(dockerlabel.Stack, "")
 	for name, c := range map[string]struct {
 		create, change func(*api.ServiceSpec)
 		kind           api.UpdateServiceRequest_Rollback

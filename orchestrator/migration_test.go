@@ -13,7 +13,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
-	"satld/swarmspec"
+	"satld/internal/model/dockerlabel"
 )
 
 // migrationTime is longer than the deadlines of rollouts and drains.
@@ -137,7 +137,7 @@ func TestMigrationFollowsTheRulesOfJobs(t *testing.T) {
 				simulate(t, 2, func(s *sim) {
 					s.rarePasses()
 					s.setScript(func(*api.Task) script { return script{start: time.Second, lives: migrationTime, complete: true} })
-					spec := simSpec(1, labels(swarmspec.LabelStack, "shop"))
+					spec := simSpec(1, labels(dockerlabel.Stack, "shop"))
 					spec.Task.Restart.Condition, spec.Update.FailureAction, spec.Update.Order = api.RestartOnNone, api.UpdateConfig_CONTINUE, order
 					if markMigration(&spec); c.before != nil {
 						c.before(&spec)

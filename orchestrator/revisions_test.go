@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/facts"
 	"satld/internal/model/revision"
 	"satld/swarmspec"
@@ -25,7 +26,7 @@ func withRevisions(t *testing.T, action api.UpdateConfig_FailureAction, run func
 		s.setScript(byImage(map[string]func(*api.Task) script{"bad": failsAfter(time.Second), "bad2": failsAfter(time.Second)}))
 		s.create(simSpec(2, func(spec *api.ServiceSpec) {
 			spec.Update.Order, spec.Update.FailureAction = api.UpdateConfig_START_FIRST, action
-			labels(swarmspec.LabelStack, "shop")(spec)
+			labels(dockerlabel.Stack, "shop")(spec)
 		}))
 		s.awaitServing("v1", 2)
 		run(s)
@@ -102,7 +103,7 @@ func TestUnchangedSpecOfATaskThatRanOnce(t *testing.T) {
 			s.setScript(func(*api.Task) script { return script{start: time.Second, lives: time.Second, complete: completes} })
 			s.create(simSpec(1, func(spec *api.ServiceSpec) {
 				spec.Task.Restart.Condition = api.RestartOnNone
-				labels(swarmspec.LabelStack, "shop")(spec)
+				labels(dockerlabel.Stack, "shop")(spec)
 			}))
 			time.Sleep(time.Minute)
 			if s.deployAgain(); (s.service().SpecVersion.Index == 0) != completes {

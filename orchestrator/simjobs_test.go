@@ -10,10 +10,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/revision"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator/internal/snapshot"
-	"satld/swarmspec"
 )
 
 // migrations is the job "migrate" of a simulated stack.
@@ -37,7 +37,7 @@ func (m *migrations) script(t *api.Task) script {
 func inStack(image string) func(*api.ServiceSpec) {
 	return func(spec *api.ServiceSpec) {
 		spec.Task.GetContainer().Image = image
-		labels(swarmspec.LabelStack, "shop", revision.LabelStackImage, image)(spec)
+		labels(dockerlabel.Stack, "shop", revision.LabelStackImage, image)(spec)
 		if spec.Annotations.Name == "web" {
 			labels(LabelAfter, "migrate")(spec)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
@@ -33,7 +34,7 @@ func After(labels map[string]string) (names []string) {
 // InStack returns the full name of a service that another one with these labels refers to.
 // exists reports whether there is a service of that name.
 func InStack(labels map[string]string, name string, exists func(string) bool) string {
-	return swarmspec.InStack(labels[swarmspec.LabelStack], name, exists)
+	return swarmspec.InStack(labels[dockerlabel.Stack], name, exists)
 }
 
 // FailedFirstJob returns the failed task of a job that keeps the first tasks of a service from starting, or nil.

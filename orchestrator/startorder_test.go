@@ -10,13 +10,13 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/swarmspec"
+	"satld/internal/model/dockerlabel"
 )
 
 // TestStartOrder starts a service of a stack after its database.
 func TestStartOrder(t *testing.T) {
 	simulate(t, 2, func(s *sim) {
-		labels := map[string]string{swarmspec.LabelStack: "shop", LabelAfter: "db"}
+		labels := map[string]string{dockerlabel.Stack: "shop", LabelAfter: "db"}
 		s.create(simSpec(2, func(spec *api.ServiceSpec) { spec.Annotations.Labels = labels }))
 		s.await(10*time.Second, "the tasks are prepared and say why they wait", func() bool {
 			ready := 0

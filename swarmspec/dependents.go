@@ -10,6 +10,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 )
@@ -36,6 +37,6 @@ func HasDependent(tx store.ReadTx, name string) bool {
 // DependsOn reports whether a service with these labels starts after the one with a name, or requires it.
 func DependsOn(service, container map[string]string, name string) bool {
 	exists := func(full string) bool { return full == name }
-	isIt := func(short string) bool { return InStack(service[LabelStack], short, exists) == name }
+	isIt := func(short string) bool { return InStack(service[dockerlabel.Stack], short, exists) == name }
 	return slices.ContainsFunc(depends.Names(service), isIt) || slices.ContainsFunc(Required(service, container), isIt)
 }

@@ -9,6 +9,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"satld/internal/model/dockerlabel"
 )
 
 // Network is what names depend on: a network's own name, and its place in the order in
@@ -26,7 +28,7 @@ type Network struct {
 // AppOf returns the application (stack or Compose project) that the labels of a container or a
 // network name, or "".
 func AppOf(labels map[string]string) string {
-	return cmp.Or(labels["com.docker.stack.namespace"], labels["com.docker.compose.project"])
+	return cmp.Or(labels[dockerlabel.Stack], labels[dockerlabel.ComposeProject])
 }
 
 // scope is where an asker's names resolve: the networks that it is in, in this order:

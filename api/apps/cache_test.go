@@ -25,6 +25,7 @@ import (
 	"satld/api/satl"
 	"satld/executor"
 	"satld/healthcheck"
+	"satld/internal/model/dockerlabel"
 )
 
 // ask requests a verdict from a handler.
@@ -62,7 +63,7 @@ func TestCache(t *testing.T) {
 				}
 				return []Container{
 					{Labels: compose("shop"), Running: true, Probed: true, Health: status},
-					{Labels: map[string]string{labelProject: "quiet"}, Running: true},
+					{Labels: map[string]string{dockerlabel.ComposeProject: "quiet"}, Running: true},
 				}
 			},
 			Declared: func() map[string]Declared { return map[string]Declared{"away": OptedIn, "calm": OptedOut} },

@@ -5,6 +5,8 @@ package apps
 import (
 	"fmt"
 	"strings"
+
+	"satld/internal/model/dockerlabel"
 )
 
 // Labels of an application. They can be set on its containers (in a compose file:
@@ -16,12 +18,6 @@ const (
 	// LabelFile also opts in. Its value is the path, inside the container, of a
 	// status file in which the application reports its own health.
 	LabelFile = LabelPrefix + "health.file"
-)
-
-// Docker's labels with the name of the application that a container belongs to.
-const (
-	labelProject = "com.docker.compose.project"
-	LabelStack   = "com.docker.stack.namespace"
 )
 
 // CheckLabel returns what is wrong with an application label, or "". It accepts all
@@ -43,7 +39,7 @@ func CheckLabel(name, value string) (problem string) {
 // names returns the applications that a container belongs to: at most one for each
 // of Docker's two labels.
 func names(labels map[string]string) (all []string) {
-	for _, label := range []string{labelProject, LabelStack} {
+	for _, label := range []string{dockerlabel.ComposeProject, dockerlabel.Stack} {
 		if name := labels[label]; name != "" && (len(all) == 0 || all[0] != name) {
 			all = append(all, name)
 		}

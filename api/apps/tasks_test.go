@@ -10,15 +10,16 @@ import (
 	"time"
 
 	"satld/internal/model/condition"
+	"satld/internal/model/dockerlabel"
 )
 
 func TestEffectsOnTasks(t *testing.T) {
 	begun := time.Unix(1000, 0)
 	var got map[string]condition.App
 	all := []Container{
-		{ID: "batch", Slot: "batch/1", Running: true, Started: begun, Labels: map[string]string{LabelStack: "shop", LabelFile: "/state"}},
-		{ID: "web", Slot: "web/1", Running: true, Started: begun, Labels: map[string]string{LabelStack: "shop"}, FollowsApp: true},
-		{ID: "admin", Slot: "admin/1", Running: true, Started: begun, Labels: map[string]string{LabelStack: "shop"}},
+		{ID: "batch", Slot: "batch/1", Running: true, Started: begun, Labels: map[string]string{dockerlabel.Stack: "shop", LabelFile: "/state"}},
+		{ID: "web", Slot: "web/1", Running: true, Started: begun, Labels: map[string]string{dockerlabel.Stack: "shop"}, FollowsApp: true},
+		{ID: "admin", Slot: "admin/1", Running: true, Started: begun, Labels: map[string]string{dockerlabel.Stack: "shop"}},
 	}
 	cache := New(Options{
 		List: func(context.Context) []Container { return all }, OnPass: func(apps map[string]condition.App) { got = apps },

@@ -10,13 +10,14 @@ import (
 	"pgregory.net/rapid"
 
 	"satld/healthcheck"
+	"satld/internal/model/dockerlabel"
 )
 
 var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
 // compose returns the labels of a container in a compose project that opted in.
 func compose(project string, more ...string) map[string]string {
-	labels := map[string]string{labelProject: project, LabelHealth: "true"}
+	labels := map[string]string{dockerlabel.ComposeProject: project, LabelHealth: "true"}
 	for i := 0; i < len(more); i += 2 {
 		labels[more[i]] = more[i+1]
 	}
@@ -82,8 +83,8 @@ func TestJudge(t *testing.T) {
 		// Other projects are ignored.
 		{"another project's is down", Undeclared, []Container{up(healthy), {Labels: compose("blog"), Probed: true}, {Labels: compose("shop2"), Probed: true}, {Probed: true}}, true, ruleHealthy, false},
 		{"another project opted in", Undeclared, []Container{{Labels: quiet, Running: true, Probed: true, Health: unhealthy}, {Labels: compose("blog"), Running: true}}, true, ruleUngated, true},
-		{"a stack", Undeclared, []Container{{Labels: map[string]string{LabelStack: "shop", LabelHealth: "true"}, Running: true, Probed: true}}, false, ruleStarting, false},
-		{"both labels", Undeclared, []Container{{Labels: compose("x", LabelStack, "shop"), Running: true, Probed: true}}, false, ruleStarting, false},
+		{"a stack", Undeclared, []Container{{Labels: map[string]string{dockerlabel.Stack: "shop", LabelHealth: "true"}, Running: true, Probed: true}}, false, ruleStarting, false},
+		{"both labels", Undeclared, []Container{{Labels: compose("x", dockerlabel.Stack, "shop"), Running: true, Probed: true}}, false, ruleStarting, false},
 
 		// Applications that did not opt in are always healthy.
 		{"not opted in", Undeclared, []Container{{Labels: quiet, Probed: true}}, true, ruleUngated, true},
@@ -164,7 +165,7 @@ func TestTaskThatJoinsItsService(t *testing.T) {
 func TestJudgeProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		labels := rapid.SampledFrom([]map[string]string{nil, compose("shop"), compose("blog"), with(compose("shop"), LabelHealth),
-			compose("shop", LabelFile, "/h"), {LabelStack: "shop", LabelHealth: "true"}})
+			compose("shop", LabelFile, "/h"), {dockerlabel.Stack: "shop", LabelHealth: "true"}})
 		one := rapid.Custom(func(t *rapid.T) Container {
 			c := Container{
 				Labels: labels.Draw(t, "labels"), Running: rapid.Bool().Draw(t, "running"), Probed: rapid.Bool().Draw(t, "probed"),
@@ -184,7 +185,7 @@ func TestJudgeProperties(t *testing.T) {
 		v := Judge("shop", Undeclared, all, now)
 		var own []Container
 		for _, c := range all {
-			if c.Labels[labelProject] == "shop" || c.Labels[LabelStack] == "shop" {
+			if c.Labels[dockerlabel.ComposeProject] == "shop" || c.Labels[dockerlabel.Stack] == "shop" {
 				own = append(own, c)
 			}
 		}

@@ -14,6 +14,7 @@ import (
 
 	"satld/cluster/internal/volumestate"
 	"satld/internal/host/hostdir"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/swarmspec"
@@ -42,7 +43,7 @@ func newBindSite() *bindSite {
 
 func (s *bindSite) service(name string) *api.Service {
 	service := &api.Service{ID: name}
-	service.Spec.Annotations = api.Annotations{Name: name, Labels: map[string]string{swarmspec.LabelStack: "shop"}}
+	service.Spec.Annotations = api.Annotations{Name: name, Labels: map[string]string{dockerlabel.Stack: "shop"}}
 	service.Spec.Task.Placement = &api.Placement{}
 	service.Spec.Task.Runtime = &api.TaskSpec_Container{Container: &api.ContainerSpec{
 		Mounts: []api.Mount{{Type: api.MountTypeBind, Source: dataDir, BindOptions: &api.Mount_BindOptions{CreateMountpoint: true}}},

@@ -13,9 +13,9 @@ import (
 
 	"satld/cluster/internal/volumestate"
 	"satld/internal/host/hostdir"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/store/records"
 	"satld/orchestrator"
-	"satld/swarmspec"
 )
 
 // newData chooses the node on which a task of a stack creates a volume or a directory. A Compose file is written for
@@ -132,7 +132,7 @@ func choosesNode(t *api.Task) bool {
 	return t.NodeID == "" && (firstInStack || replicasShare(t))
 }
 
-func stackOf(t *api.Task) string { return t.ServiceAnnotations.Labels[swarmspec.LabelStack] }
+func stackOf(t *api.Task) string { return t.ServiceAnnotations.Labels[dockerlabel.Stack] }
 
 // createdBy returns a volume or directory of a task that no node has yet, or "".
 func (p *volumePlacer) createdBy(t *api.Task) string {

@@ -10,8 +10,8 @@ import (
 
 	"satld/cluster/internal/volumestate"
 	"satld/internal/host/hostdir"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/volumeapi"
-	"satld/swarmspec"
 )
 
 func (s *bindSite) withVolumes(name string, volumes ...string) *api.Service {
@@ -60,7 +60,7 @@ func TestServicesShareANewVolume(t *testing.T) {
 			s.found(missing, missing, file)
 		}, "n3"},
 		"of another stack": {func(s *bindSite, _, cron *api.Service) {
-			cron.Spec.Annotations.Labels[swarmspec.LabelStack] = "blog"
+			cron.Spec.Annotations.Labels[dockerlabel.Stack] = "blog"
 			s.running(cron, "n3")
 		}, "anywhere"},
 	} {

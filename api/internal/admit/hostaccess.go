@@ -11,6 +11,7 @@ import (
 
 	"satld/cluster/networkops"
 	"satld/executor"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/taskopts"
 	"satld/jail/seccomp"
 )
@@ -38,7 +39,7 @@ func hostAccess(spec *api.ServiceSpec) (keys []string) {
 		}
 	}
 	for _, n := range spec.Task.Networks {
-		add(n.Target == networkops.HostID && spec.Annotations.Labels[stackLabel] != "", "network_mode host")
+		add(n.Target == networkops.HostID && spec.Annotations.Labels[dockerlabel.Stack] != "", "network_mode host")
 	}
 	o, _ := taskopts.Of(spec.Task.GetContainer().Labels) // invalid options give no access
 	add(o.Privileged, "privileged")

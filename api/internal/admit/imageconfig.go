@@ -13,11 +13,13 @@ import (
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"satld/internal/model/dockerlabel"
 )
 
 // imageConfigWarnings warns about a service from a file that seems to misread the configuration of its image.
 func imageConfigWarnings(spec *swarm.ServiceSpec, image v1.Config) (warnings []string) {
-	if spec.Labels[stackLabel] == "" {
+	if spec.Labels[dockerlabel.Stack] == "" {
 		return nil
 	}
 	c := spec.TaskTemplate.ContainerSpec

@@ -14,6 +14,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/host/platform"
 	"satld/internal/model/advisory"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/preset"
 	"satld/internal/model/remedy"
 	"satld/jail"
@@ -47,7 +48,7 @@ func portHint(spec *swarm.ServiceSpec) string {
 	}
 	ports := publishedPorts(spec)
 	i := slices.IndexFunc(ports, func(p healthcheck.PublishedPort) bool { return p.Proto == "" || p.Proto == "tcp" })
-	if spec.Labels[stackLabel] == "" || disabled || i < 0 {
+	if spec.Labels[dockerlabel.Stack] == "" || disabled || i < 0 {
 		return ""
 	}
 	return "; add a probe" + how(spec, remedy.ProbeTCP.To(fmt.Sprint(ports[i].Target)))

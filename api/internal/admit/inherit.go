@@ -9,6 +9,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"satld/healthcheck"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/remedy"
 	"satld/internal/util/fault"
 )
@@ -44,7 +45,7 @@ func withImage(spec *swarm.ServiceSpec, image *v1.HealthConfig, assumed healthch
 // nothingInheritedWarnings warns if a Compose file relies on the HEALTHCHECK of an image that has none.
 // `satl compose` sets this value of the label for a healthcheck without a test, and for the condition service_healthy.
 func nothingInheritedWarnings(spec *swarm.ServiceSpec, probe healthcheck.Policy, exposed map[string]struct{}) []string {
-	if probe.Probed || spec.Labels[stackLabel] == "" || spec.TaskTemplate.ContainerSpec.Labels[healthcheck.LabelInherit] != "docker" {
+	if probe.Probed || spec.Labels[dockerlabel.Stack] == "" || spec.TaskTemplate.ContainerSpec.Labels[healthcheck.LabelInherit] != "docker" {
 		return nil
 	}
 	step := "give it a healthcheck with a test"

@@ -22,6 +22,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/host/platform"
 	"satld/internal/model/crontab"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
 	"satld/internal/model/portaddr"
@@ -127,7 +128,7 @@ const keyServiceLabels, keyContainerLabels = "deploy.labels", "labels"
 
 // adviseMove returns the end of an error about a label under the wrong key, or "" for a service without a file.
 func adviseMove(spec *swarm.ServiceSpec, from, to string) string {
-	if spec.Labels[stackLabel] == "" {
+	if spec.Labels[dockerlabel.Stack] == "" {
 		return ""
 	}
 	return fmt.Sprintf(": move it from %s to %s", from, to)

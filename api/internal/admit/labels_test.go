@@ -10,6 +10,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/apps"
+	"satld/internal/model/dockerlabel"
 )
 
 func TestRefusedLabelsGetSuggestions(t *testing.T) {
@@ -96,9 +97,9 @@ func TestWarningOfUnreadStatusFile(t *testing.T) {
 		service, container map[string]string
 		want               string
 	}{
-		{file, map[string]string{apps.LabelStack: "shop"}, "make it a container label"},
+		{file, map[string]string{dockerlabel.Stack: "shop"}, "make it a container label"},
 		{nil, file, "in a stack"},
-		{file, map[string]string{apps.LabelStack: "shop", apps.LabelFile: "/run/health"}, ""},
+		{file, map[string]string{dockerlabel.Stack: "shop", apps.LabelFile: "/run/health"}, ""},
 	} {
 		var spec swarm.ServiceSpec
 		spec.Labels, spec.TaskTemplate.ContainerSpec = c.service, &swarm.ContainerSpec{Labels: c.container}

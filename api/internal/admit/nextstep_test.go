@@ -11,12 +11,13 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/portaddr"
 )
 
 // inShop returns a service from a file that publishes some ports.
 func inShop(labels map[string]string, published ...uint32) *swarm.ServiceSpec {
-	spec := &swarm.ServiceSpec{Annotations: swarm.Annotations{Name: "shop_web", Labels: map[string]string{stackLabel: "shop"}}, EndpointSpec: &swarm.EndpointSpec{}}
+	spec := &swarm.ServiceSpec{Annotations: swarm.Annotations{Name: "shop_web", Labels: map[string]string{dockerlabel.Stack: "shop"}}, EndpointSpec: &swarm.EndpointSpec{}}
 	spec.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{Image: "plain", Labels: labels}
 	for _, port := range published {
 		spec.EndpointSpec.Ports = append(spec.EndpointSpec.Ports, swarm.PortConfig{PublishedPort: port, TargetPort: 80})

@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/host/platform"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/taskopts"
 )
 
@@ -56,7 +57,7 @@ func TestOptions(t *testing.T) {
 	} {
 		platform.OS, enforcedModules = c.system, func() securityModules { return c.enforced }
 		spec := specOf(t, inContainer(fmt.Sprintf(`"Labels":{"satl.options":%q}`, c.options)))
-		spec.Labels = map[string]string{stackLabel: "shop"}
+		spec.Labels = map[string]string{dockerlabel.Stack: "shop"}
 		result, err := Spec(spec)
 		if err != nil || c.refused != "" {
 			if c.refused == "" || !strings.Contains(fmt.Sprint(err), c.refused) {

@@ -14,6 +14,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/healthcheck"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/remedy"
 	"satld/internal/util/fault"
 )
@@ -25,7 +26,7 @@ func probeError(spec *swarm.ServiceSpec, err error, exposed map[string]struct{})
 		return fault.Invalid("%v", err)
 	}
 	text := err.Error()
-	if spec.Labels[stackLabel] != "" {
+	if spec.Labels[dockerlabel.Stack] != "" {
 		text = "label " + text[strings.Index(text, ": ")+len(": "):]
 	}
 	step := cmp.Or(pathOnly(spec, wrong.Field), completeProbe(spec, wrong.Field, likelyPort(exposed)))

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/docker/docker/api/types/swarm"
+
+	"satld/internal/model/dockerlabel"
 )
 
 func TestRefusedProbeLabels(t *testing.T) {
@@ -25,7 +27,7 @@ func TestRefusedProbeLabels(t *testing.T) {
 		"satl.health.tcp=eighty":                `"eighty"`,
 	} {
 		name, value, _ := strings.Cut(label, "=")
-		spec := &swarm.ServiceSpec{Annotations: swarm.Annotations{Name: "shop_web", Labels: map[string]string{stackLabel: "shop"}}}
+		spec := &swarm.ServiceSpec{Annotations: swarm.Annotations{Name: "shop_web", Labels: map[string]string{dockerlabel.Stack: "shop"}}}
 		spec.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{Image: "app", Labels: map[string]string{name: value}}
 		_, err := Spec(spec)
 		if got := fmt.Sprint(err); !strings.HasPrefix(got, "services.web.labels: label "+name[:len("satl.ready")]) || !strings.Contains(got, name) || !strings.HasSuffix(got, end) {

@@ -12,6 +12,7 @@ import (
 
 	"satld/cluster/objects"
 	"satld/healthcheck"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/swarmspec"
@@ -32,7 +33,7 @@ func (k *Checker) dependents(planned ...swarm.ServiceSpec) dependents {
 	all := dependents{}
 	for _, s := range objects.Services(k.Cluster) {
 		d := dependent{
-			name: s.Spec.Annotations.Name, stack: s.Spec.Annotations.Labels[stackLabel], required: requiredBy(&s.Spec),
+			name: s.Spec.Annotations.Name, stack: s.Spec.Annotations.Labels[dockerlabel.Stack], required: requiredBy(&s.Spec),
 			job: traits.LifetimeOf(&s.Spec).IsJob(),
 		}
 		if fallback := objects.Fallback(k.Cluster, s); fallback != nil { // an automatic rollback restores it without admission
@@ -52,7 +53,7 @@ func requiredBy(spec *api.ServiceSpec) []string {
 }
 
 func dependentOf(spec *swarm.ServiceSpec) dependent {
-	d := dependent{name: spec.Name, stack: spec.Labels[stackLabel], job: traits.RequestLifetime(spec).IsJob()}
+	d := dependent{name: spec.Name, stack: spec.Labels[dockerlabel.Stack], job: traits.RequestLifetime(spec).IsJob()}
 	if c := spec.TaskTemplate.ContainerSpec; c != nil {
 		d.required = swarmspec.Required(spec.Labels, c.Labels)
 	}

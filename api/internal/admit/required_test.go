@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/healthcheck"
+	"satld/internal/model/dockerlabel"
 )
 
 type storedServices struct{ s *store.MemoryStore }
@@ -22,7 +23,7 @@ func TestRequiredServices(t *testing.T) {
 	defer s.Close()
 	stored := func(name, stack, requires string) api.ServiceSpec {
 		return api.ServiceSpec{
-			Annotations: api.Annotations{Name: name, Labels: map[string]string{stackLabel: stack}},
+			Annotations: api.Annotations{Name: name, Labels: map[string]string{dockerlabel.Stack: stack}},
 			Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: 1}},
 			Task:        api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Labels: map[string]string{healthcheck.LabelRequires: requires}}}},
 		}
@@ -47,7 +48,7 @@ func TestRequiredServices(t *testing.T) {
 		{"shop_web", "shop", "db", "services.web.labels: label satl.health.requires: services would require each other: shop_web requires shop_db requires shop_disk requires shop_web"},
 	} {
 		spec := specOf(t, minimal)
-		spec.Name, spec.Labels = c.name, map[string]string{stackLabel: c.stack, healthcheck.LabelRequires: c.requires}
+		spec.Name, spec.Labels = c.name, map[string]string{dockerlabel.Stack: c.stack, healthcheck.LabelRequires: c.requires}
 		if got := fmt.Sprint(k.dependents(*spec).admit(spec)); !strings.Contains(got, c.want) {
 			t.Errorf("%s requires %s: %s, want %s", c.name, c.requires, got, c.want)
 		}

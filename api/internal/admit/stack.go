@@ -16,15 +16,15 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/remedy"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
-	"satld/swarmspec"
 )
 
 // stackLabel is the label that `stack deploy` sets to the stack's name.
-const stackLabel = swarmspec.LabelStack
+const stackLabel = dockerlabel.Stack
 
 // keyError is an error about one key of a service in a Compose file.
 type keyError struct {
@@ -46,7 +46,7 @@ func under(key string, err error) error {
 // inStack adds the place in the Compose file to an error about a service of a stack:
 // services.db.logging.
 func inStack(spec *swarm.ServiceSpec, err error) error {
-	stack := spec.Labels[stackLabel]
+	stack := spec.Labels[dockerlabel.Stack]
 	if err == nil || stack == "" {
 		return err
 	}
@@ -75,7 +75,7 @@ func (k *Checker) Stack(stack satl.Stack) error {
 		}
 		stored, _, err := k.Network(&n)
 		if err != nil {
-			return fmt.Errorf("networks.%s: %w", strings.TrimPrefix(n.Name, n.Labels[stackLabel]+"_"), err)
+			return fmt.Errorf("networks.%s: %w", strings.TrimPrefix(n.Name, n.Labels[dockerlabel.Stack]+"_"), err)
 		}
 		planned[n.Name] = stored
 	}

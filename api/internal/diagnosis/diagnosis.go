@@ -16,13 +16,13 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/api/apps"
 	"satld/api/internal/served"
 	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/model/condition"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
 	"satld/internal/model/rolloutstate"
@@ -81,7 +81,7 @@ type Record struct {
 func Of(in Input) satl.Diagnosis {
 	svc := in.Service
 	d := satl.Diagnosis{
-		ID: svc.ID, Name: svc.Spec.Annotations.Name, Stack: svc.Spec.Annotations.Labels[apps.LabelStack],
+		ID: svc.ID, Name: svc.Spec.Annotations.Name, Stack: svc.Spec.Annotations.Labels[dockerlabel.Stack],
 		Image: objects.ImageOf(svc.Spec.Task), Version: objects.ServiceVersion(svc), Job: svc.JobStatus != nil,
 		Rollout: in.rollout(), Canaries: in.canaries(), NextRun: in.nextRun(), Ports: in.publishedPorts(),
 	}

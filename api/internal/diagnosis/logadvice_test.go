@@ -9,10 +9,10 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/api/apps"
 	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
+	"satld/internal/model/dockerlabel"
 )
 
 func shop() []server {
@@ -106,7 +106,7 @@ func TestAdviceFitsTheLog(t *testing.T) {
 	} {
 		for _, status := range []string{crashed, unhealthy} {
 			w := newWorld()
-			w.Service.Spec.Annotations.Labels = map[string]string{apps.LabelStack: "shop"}
+			w.Service.Spec.Annotations.Labels = map[string]string{dockerlabel.Stack: "shop"}
 			c := w.Service.Spec.Task.GetContainer()
 			c.Env, c.ReadOnly = []string{"DB_HOST=localhost", "MODE=fast", "API_KEY="}, true
 			c.Args = []string{"serve"}

@@ -12,6 +12,7 @@ import (
 
 	"satld/api/satl"
 	"satld/healthcheck"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
 	"satld/swarmspec"
@@ -48,7 +49,7 @@ func arePeers(a, b *api.ServiceSpec) bool {
 	if other == nil || other.Image != a.Task.GetContainer().Image {
 		return false
 	}
-	if a.Annotations.Labels[swarmspec.LabelStack] != b.Annotations.Labels[swarmspec.LabelStack] {
+	if a.Annotations.Labels[dockerlabel.Stack] != b.Annotations.Labels[dockerlabel.Stack] {
 		return false
 	}
 	if unnumbered(a.Annotations.Name) == unnumbered(b.Annotations.Name) {

@@ -11,8 +11,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/api/apps"
 	"satld/healthcheck"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/replica"
 	"satld/internal/store/storepeek"
 	"satld/swarmspec"
@@ -65,7 +65,7 @@ func (x Examiner) addServers(ctx context.Context, inputs []Input) {
 	byNode := make(map[string][]string)
 	for i := range inputs {
 		in := &inputs[i]
-		if in.Service.Spec.Annotations.Labels[apps.LabelStack] == "" || !in.missesServer() {
+		if in.Service.Spec.Annotations.Labels[dockerlabel.Stack] == "" || !in.missesServer() {
 			continue
 		}
 		x.Cluster.Store().View(func(tx store.ReadTx) { in.servers = in.readServers(tx) })
@@ -95,10 +95,10 @@ func (x Examiner) addServers(ctx context.Context, inputs []Input) {
 
 // readServers returns the other services of the stack, by name.
 func (in Input) readServers(tx store.ReadTx) (found []server) {
-	stack := in.Service.Spec.Annotations.Labels[apps.LabelStack]
+	stack := in.Service.Spec.Annotations.Labels[dockerlabel.Stack]
 	for other := range storepeek.EachService(tx) {
 		labels := other.Spec.Annotations.Labels
-		if other.ID == in.Service.ID || labels[apps.LabelStack] != stack {
+		if other.ID == in.Service.ID || labels[dockerlabel.Stack] != stack {
 			continue
 		}
 		s := server{

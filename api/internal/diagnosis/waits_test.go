@@ -15,6 +15,7 @@ import (
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
 	"satld/internal/model/condition"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/taskstate"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -194,7 +195,7 @@ func TestPausedWithHealthyCanary(t *testing.T) {
 
 func TestMigrationThatIsRestarted(t *testing.T) {
 	w := newWorld()
-	w.Selected, w.Service.Spec.Annotations.Labels = true, map[string]string{swarmspec.LabelStack: "shop"}
+	w.Selected, w.Service.Spec.Annotations.Labels = true, map[string]string{dockerlabel.Stack: "shop"}
 	old, _ := w.failed("", 0)
 	old.Status.State = api.TaskStateCompleted
 	if d := Of(w.Input); !strings.Contains(d.Problem.Advice, `restart: "no"`) || d.LastFailure.Advice != d.Problem.Advice {

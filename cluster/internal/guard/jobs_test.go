@@ -8,7 +8,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/swarmspec"
+	"satld/internal/model/dockerlabel"
 )
 
 func TestWhenJobRunsAgain(t *testing.T) {
@@ -33,7 +33,7 @@ func TestWhenJobRunsAgain(t *testing.T) {
 			s := store.NewMemoryStore(nil)
 			defer s.Close()
 			job := &api.Service{ID: "job", SpecVersion: &api.Version{}, JobStatus: &api.JobStatus{}, Spec: api.ServiceSpec{
-				Annotations: api.Annotations{Name: "migrate", Labels: map[string]string{swarmspec.LabelStack: c.stack}},
+				Annotations: api.Annotations{Name: "migrate", Labels: map[string]string{dockerlabel.Stack: c.stack}},
 				Mode:        &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{MaxConcurrent: 1, TotalCompletions: 1}},
 				Task: api.TaskSpec{
 					Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{Image: "shop:1"}},

@@ -17,11 +17,11 @@ import (
 	"github.com/moby/swarmkit/v2/identity"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/stacks"
 	"satld/internal/store/limits"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator"
-	"satld/swarmspec"
 )
 
 // shop is a stack in a store without an orchestrator. The tests end its rollouts.
@@ -47,7 +47,7 @@ func specsOf(images string) (specs []*api.ServiceSpec) {
 		if version == "1" {
 			spec = using(name, "a")
 		}
-		spec.Annotations.Labels = map[string]string{swarmspec.LabelStack: "shop"}
+		spec.Annotations.Labels = map[string]string{dockerlabel.Stack: "shop"}
 		spec.Task.GetContainer().Image = image
 		specs = append(specs, spec)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
+	"satld/internal/model/dockerlabel"
 	"satld/swarmspec"
 	"satld/traffic"
 )
@@ -30,7 +31,7 @@ func (r *requiredServices) set(id string, t *api.Task) {
 	var names []string
 	if t != nil && t.Status.State <= api.TaskStateRunning {
 		for _, name := range swarmspec.RequiredBy(t) {
-			inStack := swarmspec.InStack(t.ServiceAnnotations.Labels[swarmspec.LabelStack], name, func(string) bool { return true })
+			inStack := swarmspec.InStack(t.ServiceAnnotations.Labels[dockerlabel.Stack], name, func(string) bool { return true })
 			names = append(names, strings.ToLower(name), strings.ToLower(inStack))
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/host/hostdir"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/traits"
 	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
@@ -64,7 +65,7 @@ func UseOf(s *api.Service, t *api.Task, m api.Mount, n *api.Node) Use {
 	u := Use{
 		Replica: Replica{Service: t.ServiceAnnotations.Name, Source: path.Clean(m.Source)},
 		Path:    SourceOn(m, t, n), Job: traits.TaskLifetime(t).IsJob(),
-		Stack: t.ServiceAnnotations.Labels[swarmspec.LabelStack], ServiceID: t.ServiceID, TaskID: t.ID,
+		Stack: t.ServiceAnnotations.Labels[dockerlabel.Stack], ServiceID: t.ServiceID, TaskID: t.ID,
 	}
 	global := s != nil && (s.Spec.GetGlobal() != nil || s.Spec.GetGlobalJob() != nil)
 	if global {

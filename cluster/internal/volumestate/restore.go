@@ -12,13 +12,13 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/replica"
 	"satld/internal/model/traits"
 	"satld/internal/model/volumeapi"
 	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
-	"satld/swarmspec"
 )
 
 // Offer is a mark on a copy of a volume that no task has written to. A new service continues the replica that it names.
@@ -34,7 +34,7 @@ type Offer struct {
 func offersIn(labels map[string]string) (offers []Offer) {
 	for _, m := range replica.MarksIn(labels) {
 		if m.Copied != 0 {
-			offers = append(offers, Offer{Mark: m, Project: cmp.Or(labels[swarmspec.LabelStack], m.Stack)})
+			offers = append(offers, Offer{Mark: m, Project: cmp.Or(labels[dockerlabel.Stack], m.Stack)})
 		}
 	}
 	return offers
@@ -71,7 +71,7 @@ func runsWithout(tx store.ReadTx, o Offer, name string) (bool, error) {
 
 func composeTask(spec *api.ServiceSpec) replica.Task {
 	labels := spec.Annotations.Labels
-	return replica.Task{Stack: labels[swarmspec.LabelStack], Service: spec.Annotations.Name, Key: labels[replica.LabelKey]}
+	return replica.Task{Stack: labels[dockerlabel.Stack], Service: spec.Annotations.Name, Key: labels[replica.LabelKey]}
 }
 
 // Restoration is what a new service gets from copies of volumes. The zero value is nothing.
@@ -202,7 +202,7 @@ func HasReplica(tx store.ReadTx, id replica.ID) bool {
 
 func stackExists(tx store.ReadTx, stack string) bool {
 	for s := range storepeek.EachService(tx) {
-		if s.Spec.Annotations.Labels[swarmspec.LabelStack] == stack {
+		if s.Spec.Annotations.Labels[dockerlabel.Stack] == stack {
 			return true
 		}
 	}

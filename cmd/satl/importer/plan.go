@@ -12,6 +12,8 @@ import (
 	"github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/api/types/volume"
+
+	"satld/internal/model/dockerlabel"
 )
 
 // Options are the user's choices.
@@ -160,7 +162,7 @@ func (p *planner) ordered() []Step {
 func (s *Source) selected(names []string) []swarm.Service {
 	var services []swarm.Service
 	for _, service := range s.Services {
-		if len(names) == 0 || slices.Contains(names, service.Spec.Name) || slices.Contains(names, service.Spec.Labels[stackLabel]) {
+		if len(names) == 0 || slices.Contains(names, service.Spec.Name) || slices.Contains(names, service.Spec.Labels[dockerlabel.Stack]) {
 			services = append(services, service)
 		}
 	}

@@ -19,6 +19,8 @@ import (
 	"github.com/docker/docker/api/types/system"
 	"github.com/docker/docker/api/types/volume"
 	dockerspec "github.com/moby/docker-image-spec/specs-go/v1"
+
+	"satld/internal/model/dockerlabel"
 )
 
 const (
@@ -30,7 +32,7 @@ const (
 func shop() (Source, Target) {
 	two, one := uint64(2), uint64(1)
 	web := swarm.ServiceSpec{
-		Annotations: swarm.Annotations{Name: "shop_web", Labels: map[string]string{stackLabel: "shop"}},
+		Annotations: swarm.Annotations{Name: "shop_web", Labels: map[string]string{dockerlabel.Stack: "shop"}},
 		Mode:        swarm.ServiceMode{Replicated: &swarm.ReplicatedService{Replicas: &two}},
 		TaskTemplate: swarm.TaskSpec{
 			ContainerSpec: &swarm.ContainerSpec{Image: nginx, Configs: []*swarm.ConfigReference{{ConfigID: "c1", ConfigName: "page"}}},
@@ -39,7 +41,7 @@ func shop() (Source, Target) {
 		EndpointSpec: &swarm.EndpointSpec{Ports: []swarm.PortConfig{{TargetPort: 80, PublishedPort: 8080}}},
 	}
 	db := swarm.ServiceSpec{
-		Annotations: swarm.Annotations{Name: "shop_db", Labels: map[string]string{stackLabel: "shop"}},
+		Annotations: swarm.Annotations{Name: "shop_db", Labels: map[string]string{dockerlabel.Stack: "shop"}},
 		Mode:        swarm.ServiceMode{Replicated: &swarm.ReplicatedService{Replicas: &one}},
 		TaskTemplate: swarm.TaskSpec{
 			ContainerSpec: &swarm.ContainerSpec{
@@ -234,7 +236,7 @@ func TestPlanAgain(t *testing.T) {
 	// The source's services were stopped.
 	for i := range src.Services {
 		spec := &src.Services[i].Spec
-		spec.Labels = map[string]string{stackLabel: "shop", replicasLabel: fmt.Sprint(*spec.Mode.Replicated.Replicas)}
+		spec.Labels = map[string]string{dockerlabel.Stack: "shop", replicasLabel: fmt.Sprint(*spec.Mode.Replicated.Replicas)}
 		spec.Mode.Replicated = &swarm.ReplicatedService{Replicas: new(uint64)}
 	}
 	for _, s := range NewPlan(src, dst, Options{}) {

@@ -12,9 +12,11 @@ import (
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/volume"
 	"github.com/docker/docker/client"
+
+	"satld/internal/model/dockerlabel"
 )
 
-// configHashLabel marks the containers of Docker Compose. Others can have projectLabel from their image.
+// configHashLabel marks the containers of Docker Compose. Others can have dockerlabel.ComposeProject from their image.
 const configHashLabel = "com.docker.compose.config-hash"
 
 func composeContainers(ctx context.Context, c client.APIClient) ([]container.Summary, error) {
@@ -29,10 +31,10 @@ func (s *Source) projects() []string {
 	}
 	names := make(map[string]bool)
 	for _, c := range s.composed {
-		names[c.Labels[projectLabel]] = true
+		names[c.Labels[dockerlabel.ComposeProject]] = true
 	}
 	for _, v := range s.Volumes {
-		names[v.Labels[projectLabel]] = true
+		names[v.Labels[dockerlabel.ComposeProject]] = true
 	}
 	delete(names, "")
 	return slices.Sorted(maps.Keys(names))
@@ -49,7 +51,7 @@ func (s *Source) selectedProjects(opts Options) []string {
 // projectContainers returns the containers of the selected projects.
 func (p *planner) projectContainers() []container.Summary {
 	return slices.DeleteFunc(slices.Clone(p.src.composed), func(c container.Summary) bool {
-		return !slices.Contains(p.projects, c.Labels[projectLabel])
+		return !slices.Contains(p.projects, c.Labels[dockerlabel.ComposeProject])
 	})
 }
 
@@ -58,7 +60,7 @@ func (p *planner) inProject(v *volume.Volume) bool {
 	mounts := func(c container.Summary) bool {
 		return slices.ContainsFunc(c.Mounts, func(m container.MountPoint) bool { return m.Name == v.Name })
 	}
-	return slices.Contains(p.projects, v.Labels[projectLabel]) || slices.ContainsFunc(p.projectContainers(), mounts)
+	return slices.Contains(p.projects, v.Labels[dockerlabel.ComposeProject]) || slices.ContainsFunc(p.projectContainers(), mounts)
 }
 
 // projectVolume returns the step of a volume that only Compose projects use.
@@ -84,7 +86,7 @@ func (p *planner) leftBehind() (steps []Step) {
 		for _, m := range c.Mounts {
 			if v, err := named(p.src.Volumes, m.Name, volumeName); err == nil && anonymous(v) {
 				step.Notes = append(step.Notes, fmt.Sprintf("its unnamed volume at %s is not copied; to keep it, mount a volume NAME there in the file, and run: "+
-					"docker cp %s:%[1]s/. - | satl volume import --label %[3]s=%[4]s %[4]s_NAME -", m.Destination, name, stackLabel, c.Labels[projectLabel]))
+					"docker cp %s:%[1]s/. - | satl volume import --label %[3]s=%[4]s %[4]s_NAME -", m.Destination, name, dockerlabel.Stack, c.Labels[dockerlabel.ComposeProject]))
 			}
 			if m.Type != mount.TypeBind {
 				continue
@@ -105,7 +107,7 @@ func (p *planner) leftBehind() (steps []Step) {
 // volumeLabels returns the labels for the copy of a volume. That of a Compose project belongs to its stack on satld.
 func volumeLabels(v *volume.Volume) map[string]string {
 	labels := maps.Clone(v.Labels)
-	if labels[stackLabel] == "" {
+	if labels[dockerlabel.Stack] == "" {
 		addStackLabel(labels)
 	}
 	return labels

@@ -11,16 +11,18 @@ import (
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/api/types/volume"
+
+	"satld/internal/model/dockerlabel"
 )
 
 // wiki returns a Docker without a swarm, which has a stopped project and the volume of another.
 func wiki() Source {
 	var src Source
-	labels := map[string]string{projectLabel: "wiki"}
+	labels := map[string]string{dockerlabel.ComposeProject: "wiki"}
 	src.Info.Swarm.LocalNodeState = swarm.LocalNodeStateInactive
 	src.Volumes = []*volume.Volume{
 		{Name: "data", Driver: "local", Labels: labels}, {Name: "external", Driver: "local"},
-		{Name: "blog_data", Driver: "local", Labels: map[string]string{projectLabel: "blog"}}, {Name: strings.Repeat("a", 64)},
+		{Name: "blog_data", Driver: "local", Labels: map[string]string{dockerlabel.ComposeProject: "blog"}}, {Name: strings.Repeat("a", 64)},
 	}
 	src.composed = []container.Summary{{Names: []string{"/web/db", "/wiki-db-1"}, Labels: labels, Mounts: []container.MountPoint{
 		{Type: mount.TypeVolume, Name: "external", Destination: "/x"}, {Type: mount.TypeBind, Source: "/files", RW: true},

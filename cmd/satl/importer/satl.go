@@ -7,14 +7,12 @@ import (
 
 	"github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/api/types/swarm"
+
+	"satld/internal/model/dockerlabel"
 )
 
-const (
-	// projectLabel is what Docker Compose and SatL have instead of stackLabel.
-	projectLabel = "com.docker.compose.project"
-	// runLabel marks the services that stand for containers of `satl run` in SatL.
-	runLabel = "satl.autostart"
-)
+// runLabel marks the services that stand for containers of `satl run` in SatL.
+const runLabel = "satl.autostart"
 
 // translateSatL changes the state of a SatL to what means the same in Docker.
 func (s *Source) translateSatL() {
@@ -39,7 +37,7 @@ func (s *Source) translateSatL() {
 }
 
 func addStackLabel(labels map[string]string) {
-	if project := labels[projectLabel]; project != "" {
-		labels[stackLabel] = project
+	if project := labels[dockerlabel.ComposeProject]; project != "" {
+		labels[dockerlabel.Stack] = project
 	}
 }

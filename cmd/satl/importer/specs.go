@@ -16,12 +16,9 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 )
 
-const (
-	stackLabel = "com.docker.stack.namespace"
-	// replicasLabel is set on a service of the source while it is stopped, to the number of its replicas. It
-	// is written together with the scaling, so that another import knows it after any interruption.
-	replicasLabel = "satl.import.replicas"
-)
+// replicasLabel is set on a service of the source while it is stopped, to the number of its replicas. It
+// is written together with the scaling, so that another import knows it after any interruption.
+const replicasLabel = "satl.import.replicas"
 
 // portable returns the spec of a service without IDs: it refers to networks by name, and to secrets and
 // configs by name alone. A service that an import has stopped has its replicas again.

@@ -9,6 +9,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/replica"
 	"satld/swarmspec"
 )
@@ -21,7 +22,7 @@ func TestComposeNamesAndLabels(t *testing.T) {
 		labelVersion = "com.docker.compose.version"
 	)
 	type labels = map[string]string
-	shop, web := labels{swarmspec.LabelStack: "shop"}, labels{labelProject: "shop", labelService: "web", labelNumber: "2"}
+	shop, web := labels{dockerlabel.Stack: "shop"}, labels{labelProject: "shop", labelService: "web", labelNumber: "2"}
 	for title, c := range map[string]struct {
 		task, name         string
 		service, own, want labels
@@ -31,7 +32,7 @@ func TestComposeNamesAndLabels(t *testing.T) {
 		"a one-off":        {service: shop},
 		"built by Compose": {task: "t", service: shop, own: labels{labelService: "other", labelVersion: "2"}, name: "shop-web-2", want: web},
 		"the user's label": {task: "t", service: shop, own: labels{labelProject: "mine"}, name: "shop-web-2", want: labels{labelService: "web", labelNumber: "2"}},
-		"a name with a dot": {task: "t", service: labels{swarmspec.LabelStack: "shop", replica.LabelKey: "a.b"},
+		"a name with a dot": {task: "t", service: labels{dockerlabel.Stack: "shop", replica.LabelKey: "a.b"},
 			name: "shop-a.b-2", want: labels{labelProject: "shop", labelService: "a.b", labelNumber: "2"}},
 	} {
 		r := Record{TaskID: c.task, ServiceName: "shop_web", Slot: 2, Config: &container.Config{Labels: c.own}}

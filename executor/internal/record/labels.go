@@ -9,6 +9,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 	"satld/internal/model/replica"
@@ -67,7 +68,7 @@ func (r *Record) SetServiceLabels(labels map[string]string) error {
 	r.setGuesses(labels)
 	r.NotReadyNames = labels[healthcheck.LabelNotReady] == "true"
 	r.ReplaceLimited = labels[healthcheck.LabelReplaceParallelism] != ""
-	r.Requires, r.Stack = labels[healthcheck.LabelRequires], labels[swarmspec.LabelStack]
+	r.Requires, r.Stack = labels[healthcheck.LabelRequires], labels[dockerlabel.Stack]
 	r.Key, r.OfCompose = labels[replica.LabelKey], facts.OfCompose(labels)
 	r.ContainerName = labels[replica.LabelContainerName]
 	r.After = strings.Join(depends.Names(labels), ",")

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/facts"
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
@@ -23,7 +24,7 @@ import (
 // Project returns the stack whose group a service belongs to, or "". Only a Compose project has members,
 // but its jobs lack the mark of that, so they follow a group and are no Peers.
 func Project(tx store.ReadTx, spec *api.ServiceSpec) string {
-	stack := spec.Annotations.Labels["com.docker.stack.namespace"]
+	stack := spec.Annotations.Labels[dockerlabel.Stack]
 	if stack == "" || len(spec.Task.Networks) != 1 || !single(spec) {
 		return ""
 	}

@@ -13,10 +13,9 @@ import (
 	"slices"
 	"strings"
 
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/replica"
 )
-
-const labelStack = "com.docker.stack.namespace"
 
 // Service is a service that gets advice.
 type Service struct {
@@ -27,7 +26,7 @@ type Service struct {
 
 // For returns the service with a name and these service labels.
 func For(name string, labels map[string]string) Service {
-	t := replica.Task{Stack: labels[labelStack], Service: name, Key: labels[replica.LabelKey]}
+	t := replica.Task{Stack: labels[dockerlabel.Stack], Service: name, Key: labels[replica.LabelKey]}
 	return Service{name: name, stack: t.Stack, key: t.FileKey()}
 }
 

@@ -9,12 +9,13 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/replica"
 )
 
 var (
 	alone  = For("web", nil)
-	inFile = For("shop_web", map[string]string{labelStack: "shop"})
+	inFile = For("shop_web", map[string]string{dockerlabel.Stack: "shop"})
 )
 
 func TestHow(t *testing.T) {
@@ -54,8 +55,8 @@ func TestRestart(t *testing.T) {
 	for s, want := range map[Service]string{
 		alone:  "`satl service update --force web`",
 		inFile: "`satl compose -p shop restart web`",
-		For("shop_x1", map[string]string{labelStack: "shop", replica.LabelKey: "a.b"}): "`satl compose -p shop restart a.b`",
-		For("Shop_web", map[string]string{labelStack: "Shop"}):                         "`satl service update --force Shop_web`",
+		For("shop_x1", map[string]string{dockerlabel.Stack: "shop", replica.LabelKey: "a.b"}): "`satl compose -p shop restart a.b`",
+		For("Shop_web", map[string]string{dockerlabel.Stack: "Shop"}):                         "`satl service update --force Shop_web`",
 	} {
 		if got := s.Restart(); got != want {
 			t.Errorf("got %s, want %s", got, want)
@@ -77,7 +78,7 @@ func TestUnfold(t *testing.T) {
 func TestTextStaysText(t *testing.T) {
 	const command = "test \"`id`\" = '$A' # {x}: \\ \n\x1b[2J \u00e4"
 	for _, key := range []string{"web", "no", "123", "1e3", "a.b"} {
-		s := For("p_"+key, map[string]string{labelStack: "p"})
+		s := For("p_"+key, map[string]string{dockerlabel.Stack: "p"})
 		lines := strings.Join(Unfold(s.How(ProbeCommand.To(command)))[0].YAML, "\n")
 		var file struct {
 			Services map[string]struct{ Healthcheck struct{ Test string } }

@@ -7,13 +7,13 @@ import (
 	"maps"
 	"strconv"
 	"strings"
+
+	"satld/internal/model/dockerlabel"
 )
 
-// Docker Compose's labels. Tasks must never get com.docker.compose.config-hash or com.docker.compose.oneoff: by
+// Further labels of Docker Compose. Tasks must never get com.docker.compose.config-hash or com.docker.compose.oneoff: by
 // these it selects the containers that it starts, replaces and removes.
 const (
-	labelProject = "com.docker.compose.project"
-	labelService = "com.docker.compose.service"
 	labelNumber  = "com.docker.compose.container-number"
 	labelVersion = "com.docker.compose.version"
 )
@@ -63,7 +63,7 @@ func (t Task) Labels(own map[string]string) map[string]string {
 	if t.Stack == "" {
 		return nil
 	}
-	labels := map[string]string{labelProject: t.Stack, labelService: t.FileKey(), labelNumber: t.number()}
+	labels := map[string]string{dockerlabel.ComposeProject: t.Stack, dockerlabel.ComposeService: t.FileKey(), labelNumber: t.number()}
 	// The user's own values stay, but not those that Docker Compose has built into the image.
 	if own[labelVersion] == "" {
 		maps.DeleteFunc(labels, func(name, _ string) bool { return own[name] != "" })

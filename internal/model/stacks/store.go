@@ -16,6 +16,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/deploys"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/revision"
 	"satld/internal/store/limits"
 	"satld/internal/store/records"
@@ -34,7 +35,7 @@ func resourceID(name string) string {
 }
 
 // Of returns the name of the stack that a spec belongs to, or "".
-func Of(spec *api.ServiceSpec) string { return spec.Annotations.Labels["com.docker.stack.namespace"] }
+func Of(spec *api.ServiceSpec) string { return spec.Annotations.Labels[dockerlabel.Stack] }
 
 // Names returns the names of all stacks, sorted.
 func Names(tx store.ReadTx) []string {

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/facts"
 	"satld/internal/model/portaddr"
 	"satld/swarmspec"
@@ -68,7 +69,7 @@ func TestHostPortsOnAddresses(t *testing.T) {
 // onHost returns the spec of a Compose service of the project shop in the host's network.
 func onHost(name string, changes ...func(*api.ServiceSpec)) *api.ServiceSpec {
 	spec := &api.ServiceSpec{
-		Annotations: api.Annotations{Name: name, Labels: map[string]string{swarmspec.LabelStack: "shop"}},
+		Annotations: api.Annotations{Name: name, Labels: map[string]string{dockerlabel.Stack: "shop"}},
 		Task:        api.TaskSpec{Networks: []*api.NetworkAttachmentConfig{{Target: "host"}}, Placement: &api.Placement{}},
 		Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: 1}},
 	}
@@ -148,7 +149,7 @@ func TestHostGroups(t *testing.T) {
 		"several replicas":           {own: []change{replicated}, arrange: besideD(), want: "a"},
 		"a replicated neighbour":     {arrange: besideD(replicated), want: "a"},
 		"a global neighbour":         {arrange: besideD(global), want: "a"},
-		"another project":            {arrange: besideD(func(s *api.ServiceSpec) { s.Annotations.Labels[swarmspec.LabelStack] = "blog" }), want: "a"},
+		"another project":            {arrange: besideD(func(s *api.ServiceSpec) { s.Annotations.Labels[dockerlabel.Stack] = "blog" }), want: "a"},
 		"a stack":                    {arrange: besideD(func(s *api.ServiceSpec) { delete(s.Annotations.Labels, facts.Label) }), want: "a"},
 		"another network":            {arrange: besideD(func(s *api.ServiceSpec) { s.Task.Networks = nil }), want: "a"},
 	} {

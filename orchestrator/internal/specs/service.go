@@ -15,6 +15,7 @@ import (
 	"github.com/moby/swarmkit/v2/api/defaults"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/restart"
 	"satld/internal/model/revision"
 	"satld/internal/model/rolloutstate"
@@ -34,7 +35,7 @@ func PerNode(s *api.Service) bool { return swarm.IsGlobalService(s) || swarm.IsG
 func Managed(s *api.Service) bool { return swarm.IsGlobalService(s) || swarm.IsReplicatedService(s) }
 
 // Stacked reports whether a service belongs to a stack.
-func Stacked(s *api.Service) bool { return s.Spec.Annotations.Labels[swarmspec.LabelStack] != "" }
+func Stacked(s *api.Service) bool { return s.Spec.Annotations.Labels[dockerlabel.Stack] != "" }
 
 // EndsByDesign reports whether a service is a job, or is used like one. It
 // is a forecast for the next task, so it also holds before the first has run, and while one runs.

@@ -12,6 +12,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/jobrun"
 	"satld/internal/model/revision"
 	"satld/internal/model/rolloutstate"
@@ -62,7 +63,7 @@ func (v *View) readDependency(name string) (ready bool) {
 // Named returns the service that the one of a view refers to by a name, or nil. In a stack, the name needs no prefix.
 func Named(v View, name string) *api.Service {
 	exists := func(name string) bool { return storepeek.ServiceNamed(v.tx, name) != nil }
-	return storepeek.ServiceNamed(v.tx, swarmspec.InStack(v.Service.Spec.Annotations.Labels[swarmspec.LabelStack], name, exists))
+	return storepeek.ServiceNamed(v.tx, swarmspec.InStack(v.Service.Spec.Annotations.Labels[dockerlabel.Stack], name, exists))
 }
 
 // healthy reports whether others may start after a service: a task of it serves, or all its tasks have completed.
@@ -206,7 +207,7 @@ func (r JobRun) givenUpFor(s *api.Service) bool {
 // LeftBehind reports whether a deploy has changed the image of a service, and the job is in the same stack and still has that of its old labels.
 func (r JobRun) LeftBehind(service *api.Service, old api.Annotations) bool {
 	own, other := service.Spec.Annotations.Labels, r.Job.Spec.Annotations.Labels
-	if own[swarmspec.LabelStack] != other[swarmspec.LabelStack] {
+	if own[dockerlabel.Stack] != other[dockerlabel.Stack] {
 		return false
 	}
 	before := old.Labels[revision.LabelStackImage]

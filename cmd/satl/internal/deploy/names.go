@@ -9,11 +9,11 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/docker/cli/cli/compose/convert"
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/internal/model/depends"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/replica"
 )
 
@@ -26,7 +26,7 @@ const (
 
 // Key returns the name that a service has in its stack's file.
 func Key(spec swarm.ServiceSpec) string {
-	return cmp.Or(spec.Labels[replica.LabelKey], strings.TrimPrefix(spec.Name, spec.Labels[convert.LabelNamespace]+"_"))
+	return cmp.Or(spec.Labels[replica.LabelKey], strings.TrimPrefix(spec.Name, spec.Labels[dockerlabel.Stack]+"_"))
 }
 
 // Key returns the name that the service has in its stack's file.

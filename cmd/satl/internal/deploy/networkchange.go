@@ -11,9 +11,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/docker/cli/cli/compose/convert"
 	"github.com/docker/docker/api/types/network"
 
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/remedy"
 )
 
@@ -37,7 +37,7 @@ func (p *Plan) checkOwnNetwork(key string, have network.Summary, wanted network.
 		p.daemon.warn("network %s keeps its old aux_addresses, so tasks can get the new ones. %s", have.Name, p.replaceNetwork(have, wanted))
 	}
 	for _, label := range slices.Sorted(maps.Keys(wanted.Labels)) {
-		if label != convert.LabelNamespace && have.Labels[label] != wanted.Labels[label] {
+		if label != dockerlabel.Stack && have.Labels[label] != wanted.Labels[label] {
 			p.daemon.warn("network %s keeps its old labels, so its label %s has no effect. %s", have.Name, label, p.replaceNetwork(have, wanted))
 			break
 		}

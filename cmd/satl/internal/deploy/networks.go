@@ -9,10 +9,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/cli/cli/compose/convert"
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/network"
+
+	"satld/internal/model/dockerlabel"
 )
 
 // existingNetworks are the networks of a stack that a deploy need not create.
@@ -48,7 +49,7 @@ func (p *Plan) planNetworks(ctx context.Context, file *composetypes.Config, decl
 		switch {
 		case !found:
 			p.networks = append(p.networks, wanted)
-		case p.compose && n.Labels[convert.LabelNamespace] != p.name:
+		case p.compose && n.Labels[dockerlabel.Stack] != p.name:
 			existing.shared = append(existing.shared, n)
 			if err := checkSharedNetwork(p.networkKey(file, n.Name), n, wanted.CreateOptions); err != nil {
 				return existing, err

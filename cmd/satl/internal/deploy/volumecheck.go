@@ -11,13 +11,13 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/docker/cli/cli/compose/convert"
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
 	"satld/cmd/satl/internal/typo"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/facts"
 	"satld/internal/model/remedy"
 	"satld/internal/model/volumeapi"
@@ -272,12 +272,12 @@ func (c volumeCheck) warnOfLabels(use volumeUse) {
 	var flags []string
 	wanted, before := use.declared.Labels, use.deployed.VolumeOptions.Labels
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
-		if name != convert.LabelNamespace && !strings.HasPrefix(name, "satl.volume.") && wanted[name] != before[name] {
+		if name != dockerlabel.Stack && !strings.HasPrefix(name, "satl.volume.") && wanted[name] != before[name] {
 			flags = append(flags, "--label-add", name+"="+wanted[name])
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(before)) {
-		if _, kept := wanted[name]; !kept && name != convert.LabelNamespace {
+		if _, kept := wanted[name]; !kept && name != dockerlabel.Stack {
 			flags = append(flags, "--label-rm", name)
 		}
 	}

@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/containerd/errdefs"
-	"github.com/docker/cli/cli/compose/convert"
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/replica"
 	"satld/internal/model/volumeapi"
 	"satld/internal/util/loop"
@@ -90,7 +90,7 @@ func (d Daemon) RemoveVolumes(ctx context.Context, stack string, declared map[st
 	others = append(others, removed.Spared...)
 	var errs []error
 	for _, v := range volumes {
-		created, own := v.Labels[convert.LabelNamespace] == stack, declaresAsOwn(stack, declared, v.Name)
+		created, own := v.Labels[dockerlabel.Stack] == stack, declaresAsOwn(stack, declared, v.Name)
 		if removed.ownsUnnamed(v) {
 			created, own = true, true
 		}

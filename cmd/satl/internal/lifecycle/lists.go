@@ -12,19 +12,19 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
-	"github.com/docker/cli/cli/compose/convert"
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/cmd/satl/internal/deploy"
+	"satld/internal/model/dockerlabel"
 )
 
 // Projects returns all stacks, by name.
 func Projects(ctx context.Context, d deploy.Daemon) (projects []Project, _ error) {
-	services, err := d.ServiceList(ctx, swarm.ServiceListOptions{Filters: filters.NewArgs(filters.Arg("label", convert.LabelNamespace))})
+	services, err := d.ServiceList(ctx, swarm.ServiceListOptions{Filters: filters.NewArgs(filters.Arg("label", dockerlabel.Stack))})
 	names := map[string]bool{}
 	for _, s := range services {
-		names[s.Spec.Labels[convert.LabelNamespace]] = true
+		names[s.Spec.Labels[dockerlabel.Stack]] = true
 	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		projects = append(projects, Project{Daemon: d, Name: name})

@@ -10,11 +10,11 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
-	"github.com/docker/cli/cli/compose/convert"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
 
 	"satld/cmd/satl/internal/cmdtree"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/remedy"
 )
 
@@ -51,7 +51,7 @@ func composeHint(ctx context.Context, docker command.Cli, verb string, args []st
 	}
 	stacks, here := map[string][]swarm.Service{}, ""
 	for _, s := range services {
-		if stack := s.Spec.Labels[convert.LabelNamespace]; stack != "" {
+		if stack := s.Spec.Labels[dockerlabel.Stack]; stack != "" {
 			stacks[stack] = append(stacks[stack], s)
 		}
 	}

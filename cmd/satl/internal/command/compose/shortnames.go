@@ -14,7 +14,6 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
-	"github.com/docker/cli/cli/compose/convert"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
 
@@ -24,6 +23,7 @@ import (
 	"satld/cmd/satl/internal/command/health"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/exit"
+	"satld/internal/model/dockerlabel"
 )
 
 // effect is what a command does to the services that it names.
@@ -209,13 +209,13 @@ func readNames(ctx context.Context, docker command.Cli, project string) *deploye
 	if err != nil { // a worker, and a manager without a leader, still have the status of their own tasks
 		status, _ := apiclient.FetchStatus(ctx, docker, namesTimeout, nil)
 		for _, d := range status.Services {
-			labels := map[string]string{convert.LabelNamespace: d.Stack}
+			labels := map[string]string{dockerlabel.Stack: d.Stack}
 			services = append(services, swarm.Service{Spec: swarm.ServiceSpec{Annotations: swarm.Annotations{Name: d.Name, Labels: labels}}})
 		}
 	}
 	for _, s := range services {
 		n.services = append(n.services, s.Spec.Name)
-		stack := s.Spec.Labels[convert.LabelNamespace]
+		stack := s.Spec.Labels[dockerlabel.Stack]
 		if stack == "" {
 			continue
 		}

@@ -6,10 +6,12 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"satld/internal/model/dockerlabel"
 )
 
 const (
-	ofProject  = "--filter label=com.docker.stack.namespace=PROJECT"
+	ofProject  = "--filter label=" + dockerlabel.Stack + "=PROJECT"
 	printsFile = "to print the project as a file for 'satl stack deploy', use 'satl compose config'"
 )
 

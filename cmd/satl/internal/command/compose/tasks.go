@@ -13,7 +13,6 @@ import (
 	"github.com/docker/cli/cli/command"
 	containercmd "github.com/docker/cli/cli/command/container"
 	"github.com/docker/cli/cli/command/service"
-	"github.com/docker/cli/cli/compose/convert"
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
@@ -28,6 +27,7 @@ import (
 	"satld/cmd/satl/internal/deployment"
 	"satld/cmd/satl/internal/lifecycle"
 	"satld/cmd/satl/internal/taskview"
+	"satld/internal/model/dockerlabel"
 )
 
 // newComposeLogs returns `satl compose logs`, which is `service logs` for several services at once.
@@ -181,7 +181,7 @@ func localContainer(ctx context.Context, docker command.Cli, s swarm.Service, re
 	task := func(c container.Summary) string { return c.Labels["com.docker.swarm.task.name"] }
 	list = slices.DeleteFunc(list, func(c container.Summary) bool { return !strings.HasPrefix(task(c), name+".") })
 	if len(list) == 0 {
-		p, err := inspectProject(ctx, docker, s.Spec.Labels[convert.LabelNamespace])
+		p, err := inspectProject(ctx, docker, s.Spec.Labels[dockerlabel.Stack])
 		if err != nil {
 			return "", err
 		}

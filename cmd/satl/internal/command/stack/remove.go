@@ -9,12 +9,12 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
-	"github.com/docker/cli/cli/compose/convert"
 	"github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/client"
 	"github.com/spf13/cobra"
 
 	"satld/cmd/satl/internal/deployment"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/util/loop"
 )
 
@@ -64,7 +64,7 @@ func (c bridgeWaiter) NetworkRemove(ctx context.Context, id string) error {
 	if n.Driver != network.NetworkBridge {
 		return c.APIClient.NetworkRemove(ctx, id)
 	}
-	if err := awaitTasksEnded(ctx, c.docker, n.Labels[convert.LabelNamespace]); err != nil {
+	if err := awaitTasksEnded(ctx, c.docker, n.Labels[dockerlabel.Stack]); err != nil {
 		return err
 	}
 	for start := time.Now(); ; {

@@ -14,13 +14,13 @@ import (
 
 	"github.com/docker/cli/cli"
 	"github.com/docker/cli/cli/command"
-	"github.com/docker/cli/cli/compose/convert"
 	"github.com/docker/cli/opts"
 	"github.com/spf13/cobra"
 
 	"satld/api/satl"
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/output"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/replica"
 )
 
@@ -89,7 +89,7 @@ func describeCopy(w io.Writer, v satl.Volume) {
 	}
 	for _, m := range replica.MarksIn(v.Labels) {
 		if m.Target != "" {
-			project := cmp.Or(v.Labels[convert.LabelNamespace], m.Stack)
+			project := cmp.Or(v.Labels[dockerlabel.Stack], m.Stack)
 			output.PrintLine(w, "This was the unnamed volume at %s of service %s. If project %s does not have that service now, "+
 				"its next deploy creates it with this volume.", m.Target, m.Key, project)
 		}
