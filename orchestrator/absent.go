@@ -85,7 +85,7 @@ func alike(o, t *snapshot.Task) bool {
 // wouldOverlap reports whether a task of another spec was told to start, although it must not run beside an absent
 // one. That permission cannot be taken back, and the rollout may have to wait before it stops the old task.
 func wouldOverlap(o, t *snapshot.Task) bool {
-	return o.DesiredState == api.TaskStateRunning && !t.Overlaps(cause.Update)
+	return o.ToldToRun() && !t.Overlaps(cause.Update)
 }
 
 // volumeTakenOver reports whether a later task may have written to a volume that an absent one has open.

@@ -62,7 +62,7 @@ func planStandIns(s *snapshot.Snapshot) (intents []intent.Intent) {
 			if why == cause.Relief {
 				continue // it takes over when the old task ends
 			}
-			startsAtOnce := t.DesiredState == api.TaskStateRunning
+			startsAtOnce := t.ToldToRun()
 			if why == cause.None || startsAtOnce != old.Overlaps(why) { // in the latter case, it needs one of the other kind
 				intents = append(intents, intent.RemovalOf(cause.Unneeded, t))
 				continue

@@ -95,12 +95,12 @@ func historyOf(sl *snapshot.Slot, s *api.Service, now time.Time) snapshot.List {
 	if sl.Live.Any((*snapshot.Task).Unproven) { // an update is measured by it
 		needed = append(needed, sl.Answered())
 	}
-	if specs.Managed(s) && mayFailAgain(sl.Last().Task, now) { // the status tells a crash loop by it
+	if specs.Managed(s) && mayFailAgain(sl.Last(), now) { // the status tells a crash loop by it
 		needed = append(needed, sl.Tasks.First(func(t *snapshot.Task) bool { return task.EndedByItself(t.Task) }))
 	}
 	if !specs.Managed(s) { // the last result says whether the job is failing
-		needed = append(needed, sl.Tasks.First(func(t *snapshot.Task) bool { return task.Ended(t.Task) && !jobrun.Waits(t.Task) }))
-		success := sl.Tasks.First(func(t *snapshot.Task) bool { return t.Status.State == api.TaskStateCompleted })
+		needed = append(needed, sl.Tasks.First(func(t *snapshot.Task) bool { return t.Reported == snapshot.Ended && !jobrun.Waits(t.Task) }))
+		success := sl.Tasks.First((*snapshot.Task).Completed)
 		if success != nil && !specs.SameImage(&success.Spec, &s.Spec.Task) {
 			needed = append(needed, success) // a service that was rolled back may start after it
 		}
@@ -109,11 +109,11 @@ func historyOf(sl *snapshot.Slot, s *api.Service, now time.Time) snapshot.List {
 }
 
 // mayFailAgain reports whether a task follows failures, and has yet to show that they are over.
-func mayFailAgain(t *api.Task, now time.Time) bool {
-	if FailingSince(t).IsZero() || task.Ended(t) || task.ToldToStop(t) {
+func mayFailAgain(t *snapshot.Task, now time.Time) bool {
+	if FailingSince(t.Task).IsZero() || t.Reported == snapshot.Ended || task.ToldToStop(t.Task) {
 		return false
 	}
-	return t.Status.State < api.TaskStateRunning || now.Sub(StartedAt(t)) < StableAfter
+	return !t.Runs() || now.Sub(StartedAt(t.Task)) < StableAfter
 }
 
 // retired reports whether a task does not run, never will, and is no result of a job's current run.

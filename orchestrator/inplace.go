@@ -6,8 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/moby/swarmkit/v2/api"
-
 	"satld/healthcheck"
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
@@ -73,7 +71,7 @@ func planLasting(s *snapshot.Snapshot) []intent.Intent {
 		return nil
 	}
 	unmarked := s.Tasks.Only(func(t *snapshot.Task) bool { return !t.State.Restart.Lasted && facts.TaskMayComplete(t.Task) })
-	witness := unmarked.First(func(t *snapshot.Task) bool { return lasted(t.Task) })
+	witness := unmarked.First(lasted)
 	if witness == nil {
 		return nil
 	}
@@ -90,9 +88,9 @@ func planLasting(s *snapshot.Snapshot) []intent.Intent {
 
 // lasted reports whether the node of a task has seen it run for longer than a one-time command. The time of its
 // status is no evidence: that may be out of date. Nodes of release 0.6.0 only report the length of a run.
-func lasted(t *api.Task) bool {
-	c := condition.Of(t)
-	return c.Lasted || t.Status.State == api.TaskStateCompleted && c.Ran >= facts.BriefRun
+func lasted(t *snapshot.Task) bool {
+	c := condition.Of(t.Task)
+	return c.Lasted || t.Completed() && c.Ran >= facts.BriefRun
 }
 
 // planLabels keeps healthcheck.LiveLabels, the back-off, the dependencies and the facts up to date in running tasks, whose

@@ -240,6 +240,5 @@ func mayUseFixedAddress(t *snapshot.Task) bool {
 
 // mayCreateVolume reports whether a task is starting on a node that had none of its volumes.
 func mayCreateVolume(t *snapshot.Task) bool {
-	starting := task.Occupies(t.Task) && !t.Runs()
-	return starting && len(traits.OfTask(t.Task).Volumes()) > 0 && t.State.Volume.NodeID == ""
+	return t.ComesUp() && len(traits.OfTask(t.Task).Volumes()) > 0 && t.State.Volume.NodeID == ""
 }

@@ -43,7 +43,7 @@ func planSlot(s *snapshot.Snapshot, sl *snapshot.Slot) (intents []intent.Intent)
 		case t.Role == snapshot.Ended, t.Lost != cause.None:
 			lost := intent.Replace{Cause: cmp.Or(t.Lost, cause.NodeLost), Deadline: s.Now, Slot: sl, Old: snapshot.List{t}}
 			intents, mayStart = append(intents, lost), false
-		case mayStart && t.DesiredState != api.TaskStateRunning:
+		case mayStart && !t.ToldToRun():
 			if waits, next := startWaits(s, t); waits {
 				intents = append(intents, intent.Wait(next))
 			} else {
@@ -80,7 +80,7 @@ func blocked(s *snapshot.Snapshot, t *snapshot.Task) bool {
 			return false
 		}
 		stopsFirst := o.Outdated && !t.Outdated
-		return o.DesiredState == api.TaskStateRunning || stopsFirst
+		return o.ToldToRun() || stopsFirst
 	})
 }
 
@@ -136,7 +136,7 @@ func restartOf(s *snapshot.Snapshot, t *snapshot.Task) intent.Stop {
 	}
 	delay := policy.Delay
 	if counts {
-		delay, used = policy.Next(t.ID, used, t.Status.State == api.TaskStateCompleted, endedAt)
+		delay, used = policy.Next(t.ID, used, t.Completed(), endedAt)
 	}
 	successor := stop.AddSuccessor(s, old, used, loop.Later(endedAt, t.DueAt()).Add(delay-delaySpentInDoubt(t.Task)))
 	if old.State.Restart.ExcusedBy != "" {

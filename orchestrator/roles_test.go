@@ -49,6 +49,41 @@ func TestRoles(t *testing.T) {
 	}
 }
 
+// Planners read roles in the place of SwarmKit's states, so these must agree in each corner.
+func TestRolesAgreeWithStates(t *testing.T) {
+	for number := range api.TaskState_name {
+		for desired := range api.TaskState_name {
+			for _, node := range []string{"", "n1", "down", "gone"} {
+				for _, health := range []condition.Condition{{}, {Health: condition.Failing}} {
+					x := taskAt(1, node, api.TaskState(number), time.Minute)
+					x.DesiredState = api.TaskState(desired)
+					health.Put(&x.Status)
+					v := View{Service: serviceOf(2), Tasks: []*api.Task{x}, Nodes: upNodes("n1", "down")}
+					v.Nodes["down"].Status.State = api.NodeStatus_DOWN
+					checkRoleAgrees(t, snapshot.New(v, epoch).Tasks[0])
+				}
+			}
+		}
+	}
+}
+
+func checkRoleAgrees(t *testing.T, x *snapshot.Task) {
+	t.Helper()
+	state := x.Status.State
+	for fact, agrees := range map[string]bool{
+		"the role Ended": (x.Role == snapshot.Ended) == (state > api.TaskStateRunning),
+		"Ended":          (x.Reported == snapshot.Ended) == (state > api.TaskStateRunning),
+		"Pending":        (x.Reported == snapshot.Pending) == (state < api.TaskStateStarting),
+		"Starting":       (x.Reported == snapshot.Starting) == (state == api.TaskStateStarting),
+		"Runs":           x.Runs() == (state == api.TaskStateRunning),
+		"ComesUp":        x.ComesUp() == (state >= api.TaskStateAssigned && state < api.TaskStateRunning),
+	} {
+		if !agrees {
+			t.Errorf("%s is wrong for a task that is %v, should be %v, and has the node %q", fact, state, x.DesiredState, x.NodeID)
+		}
+	}
+}
+
 // servingView returns a service whose replicas all serve on n1.
 func servingView(spec api.ServiceSpec) View {
 	v := View{Service: &api.Service{ID: "web", Spec: spec, SpecVersion: &api.Version{Index: 7}}, Nodes: upNodes("n1"), Unreachable: map[string]bool{}}

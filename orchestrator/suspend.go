@@ -58,13 +58,12 @@ func isSuspended(t *snapshot.Task) bool { return t.State.Stop.Suspended }
 // suspendAll suspends the tasks of a stopped service. Those that have ended, or have to end, stay for their logs.
 func suspendAll(s *snapshot.Snapshot) (intents []intent.Intent) {
 	for _, t := range s.Tasks {
-		hasStarted := t.Status.State >= api.TaskStateStarting
 		switch {
 		case t.DesiredState == api.TaskStateRemove:
-		case !hasStarted, t.Has(cause.VolumeLost):
+		case t.Reported == snapshot.Pending, t.Has(cause.VolumeLost):
 			intents = append(intents, discard(t))
 		case isSuspended(t):
-		case task.Ended(t.Task), task.ToldToStop(t.Task), canBeHeld(t):
+		case t.Role == snapshot.Ended, task.ToldToStop(t.Task), canBeHeld(t):
 			suspended := t.Edit()
 			suspended.State.Stop.Suspended = true
 			intents = append(intents, intent.Update("service is stopped", suspended))
@@ -91,7 +90,7 @@ func canBeHeld(t *snapshot.Task) bool {
 
 // mayResume reports whether a suspended task is what its service would start now.
 func mayResume(s *snapshot.Snapshot, t *snapshot.Task) bool {
-	if s.Stopped() || t.Slot.Surplus || task.Ended(t.Task) || t.Node == nil {
+	if s.Stopped() || t.Slot.Surplus || t.Role == snapshot.Ended || t.Node == nil {
 		return false
 	}
 	mustLeave := t.Has(cause.Drain) || t.Has(cause.Misplaced) || t.Has(cause.Ineligible) || t.Has(cause.VolumeLost)

@@ -110,7 +110,7 @@ func (u update) needsRetry(sl *snapshot.Slot) bool {
 		return false
 	}
 	own := &t.State.Restart
-	if t.Status.State == api.TaskStateCompleted && own.End != taskstate.NoEnd {
+	if t.Completed() && own.End != taskstate.NoEnd {
 		return false // it was meant to run once
 	}
 	if own.Final() {

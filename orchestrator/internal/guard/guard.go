@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/moby/swarmkit/v2/api"
-
 	"satld/internal/model/condition"
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/snapshot"
@@ -144,7 +142,7 @@ func isBound(s *snapshot.Snapshot, t *snapshot.Task) bool {
 	if t.Node == nil || view.IsDown(t.Node) {
 		return false
 	}
-	statusIsStale := t.AwaitsReport() || t.DesiredState == api.TaskStateRunning && t.MayHaveStarted()
+	statusIsStale := t.AwaitsReport() || t.ToldToRun() && t.MayHaveStarted()
 	if !t.Serves() && !mayOnlyBeBusy(s, t) && !statusIsStale {
 		return false
 	}

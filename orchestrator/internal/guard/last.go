@@ -102,8 +102,7 @@ func expectsRelief(s *snapshot.Snapshot, t *snapshot.Task) bool {
 			return false
 		}
 		if o.Slot.Number == t.Slot.Number {
-			waitsForStop := o.DesiredState != api.TaskStateRunning
-			return !waitsForStop && !task.FindsNoNode(o.Task)
+			return o.ToldToRun() && !task.FindsNoNode(o.Task) // or else it waits for the stop
 		}
 		// The task's own successor gives its room up to another slot.
 		inTheWay := func(next *snapshot.Task) bool {
@@ -124,7 +123,7 @@ func replacesAllAtOnce(s *snapshot.Snapshot, old *snapshot.Task) bool {
 	}
 	replicas := 0
 	for _, p := range s.Progress() {
-		if p.Unfinished() || p.Last().Status.State != api.TaskStateCompleted { // or else it was meant to run once
+		if p.Unfinished() || !p.Last().Completed() { // or else it was meant to run once
 			replicas++
 		}
 	}

@@ -234,7 +234,7 @@ func (r Replace) Proven(s *snapshot.Snapshot) (proven bool, at time.Time) {
 	if t.Role == snapshot.Ended {
 		return t.StandsIn() && !cannotTakeOver(t), time.Time{} // it was meant to run once
 	}
-	if !t.Sound() || t.DesiredState != api.TaskStateRunning {
+	if !t.Sound() || !t.ToldToRun() {
 		return false, time.Time{}
 	}
 	if len(r.Old) > 0 && !t.Reachable() {
@@ -264,7 +264,7 @@ func (r Replace) provenByExit(s *snapshot.Snapshot) bool {
 		return false
 	}
 	return s.HasPreset() && r.Next.Slot.Tasks.Any(func(t *snapshot.Task) bool {
-		return t.Status.State == api.TaskStateCompleted && t.State.Rollout.ID == own.ID
+		return t.Completed() && t.State.Rollout.ID == own.ID
 	})
 }
 

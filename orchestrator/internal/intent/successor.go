@@ -10,7 +10,6 @@ import (
 
 	"satld/internal/model/restart"
 	"satld/internal/model/rolloutstate"
-	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/task"
@@ -139,7 +138,7 @@ func standInFailure(t *snapshot.Task) string {
 // cannotTakeOver reports whether a successor has failed or lost its node. One that was meant to run once, and has completed, can take over.
 func cannotTakeOver(t *snapshot.Task) bool {
 	if t.Role == snapshot.Ended {
-		return t.Status.State != api.TaskStateCompleted || task.End(t.Task) == taskstate.NoEnd
+		return !t.RanToItsEnd()
 	}
 	return t.Lost != cause.None
 }
@@ -157,7 +156,7 @@ func usableStandIn(old *snapshot.Task) *snapshot.Task {
 func handOver(s *snapshot.Snapshot, t *snapshot.Task, c cause.Cause) Stop {
 	stop := StopOf(c, t)
 	old := stop.Tasks[0]
-	mayRun := task.Occupies(t.Task) && t.DesiredState == api.TaskStateRunning
+	mayRun := task.Occupies(t.Task) && t.ToldToRun()
 	switch {
 	case t.Has(cause.VolumeLost):
 		stop.With.Reason = t.State.Volume.LostReason
@@ -192,7 +191,7 @@ func (stop *Stop) AddSuccessor(s *snapshot.Snapshot, old *snapshot.Draft, used r
 	if standIn := usableStandIn(old.Base); standIn != nil {
 		t = standIn.Edit()
 		t.State.Drain.StandsInFor = ""
-		if t.Status.State < api.TaskStateRunning {
+		if !standIn.Runs() && !standIn.Completed() {
 			t.State.Drain.Relocated = true
 		}
 		stop.With.Update = append(stop.With.Update, t)

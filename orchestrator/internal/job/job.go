@@ -68,7 +68,7 @@ func (r *run) planTask(s *snapshot.Snapshot, t *snapshot.Task) []intent.Intent {
 	switch {
 	case slotIsGone && !jobrun.Current(s.Service, t.Task):
 		return []intent.Intent{intent.Write{Reason: "node was removed", Delete: snapshot.List{t}}}
-	case t.DesiredState > api.TaskStateCompleted, t.Status.State == api.TaskStateCompleted:
+	case t.DesiredState > api.TaskStateCompleted, t.Completed():
 		return nil
 	case jobrun.Waits(t.Task):
 		return r.planWaiting(s, t)

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/condition"
@@ -61,7 +60,7 @@ func discard(s *snapshot.Snapshot, t *snapshot.Task) []intent.Intent {
 	}
 	servesInstead := func(o *snapshot.Task) bool {
 		outdatedCanary := o.IsCanary() && o.Outdated
-		return o.DesiredState == api.TaskStateRunning && o.Serves() && o.Reachable() && !outdatedCanary
+		return o.ToldToRun() && o.Serves() && o.Reachable() && !outdatedCanary
 	}
 	if t.Serves() && !s.Tasks.Any(servesInstead) {
 		return nil // it is all that the service has
@@ -114,7 +113,7 @@ func placeCanaries(s *snapshot.Snapshot) (intents []intent.Intent) {
 // soundCanaries returns the canaries that are healthy now.
 func soundCanaries(s *snapshot.Snapshot) (tasks snapshot.List) {
 	for _, p := range s.Progress() {
-		if p.New != nil && p.New.DesiredState == api.TaskStateRunning && p.New.Sound() && !p.New.OwesAnswer() {
+		if p.New != nil && p.New.ToldToRun() && p.New.Sound() && !p.New.OwesAnswer() {
 			tasks = append(tasks, p.New)
 		}
 	}

@@ -100,7 +100,7 @@ func displacingOld(s *snapshot.Snapshot) (tasks snapshot.List) {
 // idleInPause returns the prepared tasks that wait behind another of their slot, and keep that slot or another one empty.
 func idleInPause(s *snapshot.Snapshot) (tasks snapshot.List) {
 	for _, sl := range s.Slots {
-		if sl.Live.Any(func(t *snapshot.Task) bool { return t.DesiredState == api.TaskStateRunning }) {
+		if sl.Live.Any((*snapshot.Task).ToldToRun) {
 			tasks = append(tasks, sl.Live.Only((*snapshot.Task).Unproven).Only(snapshot.KeepsSlotEmpty)...)
 		}
 	}

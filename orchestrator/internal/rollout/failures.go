@@ -198,13 +198,13 @@ func overlappedEarlier(s *snapshot.Snapshot, t *snapshot.Task) bool {
 		return false
 	}
 	return t.Slot.Tasks.Any(func(o *snapshot.Task) bool {
-		return o.HasOlderSpec() && (o.Status.State == api.TaskStateRunning || o.State.Stop.OrderedAt.After(due))
+		return o.HasOlderSpec() && (o.Runs() || o.State.Stop.OrderedAt.After(due))
 	})
 }
 
 // wasMeantToEnd reports whether a task has done its work, and is no server that fails to stay in the foreground.
 func wasMeantToEnd(s *snapshot.Snapshot, t *snapshot.Task) bool {
-	if t.Status.State != api.TaskStateCompleted {
+	if !t.Completed() {
 		return false
 	}
 	publishes := t.Endpoint != nil && len(t.Endpoint.Ports) > 0
@@ -225,7 +225,7 @@ func isWorker(t *snapshot.Task) bool {
 	}
 	// A shorter run counts if the slot has been doing the same. One such exit may be from an operator's signal.
 	earlier := t.Slot.Tasks.Without(t).Only(func(o *snapshot.Task) bool {
-		return o.Status.State == api.TaskStateCompleted && !o.Unproven()
+		return o.Completed() && !o.Unproven()
 	})
 	return len(earlier) > 1
 }
@@ -266,7 +266,7 @@ func firstCrashWithData(s *snapshot.Snapshot, t *snapshot.Task) bool {
 	if !guardsData(s) {
 		return false
 	}
-	if t.Status.State == api.TaskStateCompleted {
+	if t.Completed() {
 		return t.Tally().Count == 0
 	}
 	why := condition.Of(t.Task).Cause

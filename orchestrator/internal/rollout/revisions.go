@@ -83,7 +83,7 @@ func wantsNoTask(s *snapshot.Snapshot) bool {
 
 // Worked reports whether a task of the service's spec serves, has completed, or has served for the monitoring window.
 func Worked(s *snapshot.Snapshot, t *snapshot.Task) bool {
-	if t.Serves() || t.Status.State == api.TaskStateCompleted {
+	if t.Serves() || t.Completed() {
 		return !t.HasOlderSpec()
 	}
 	if t.Role != snapshot.Ended || !task.Served(t.Task) {

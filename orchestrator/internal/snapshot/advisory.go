@@ -15,8 +15,8 @@ import (
 // Answered returns the last proven task of a slot if that has answered the health label of its image, or else nil.
 func (sl *Slot) Answered() *Task {
 	last := sl.Tasks.First(func(t *Task) bool {
-		ran := t.Status.State >= api.TaskStateRunning && t.Status.State != api.TaskStateRejected && task.Served(t.Task)
-		return ran && !t.Unproven()
+		ran := t.Runs() || t.Reported == Ended && t.Status.State != api.TaskStateRejected
+		return ran && task.Served(t.Task) && !t.Unproven()
 	})
 	if last == nil || condition.Of(last.Task).Advisory.Finding != advisory.Answers {
 		return nil

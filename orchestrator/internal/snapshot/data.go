@@ -85,18 +85,18 @@ func (t *Task) runsBeside(program taskstate.Program) bool {
 		return false
 	}
 	return t.s.Tasks.Any(func(o *Task) bool {
-		return o.NodeID == t.NodeID && o.Status.State == api.TaskStateRunning && !task.ToldToStop(o.Task) && specs.ProgramOf(&o.Spec) == program
+		return o.NodeID == t.NodeID && o.Runs() && !task.ToldToStop(o.Task) && specs.ProgramOf(&o.Spec) == program
 	})
 }
 
 func mayHaveRun(t *Task) bool {
-	if task.Ended(t.Task) {
+	if t.Reported == Ended {
 		return t.Status.GetContainer() != nil && t.Status.State != api.TaskStateRejected || t.Status.State == api.TaskStateOrphaned
 	}
 	return t.Status.State >= api.TaskStateAssigned && t.DesiredState >= api.TaskStateRunning
 }
 
-func leftUntouched(t *Task) bool { return task.Ended(t.Task) && condition.Of(t.Task).Untouched }
+func leftUntouched(t *Task) bool { return t.Reported == Ended && condition.Of(t.Task).Untouched }
 
 // describeData sets taskstate.Rollout.DataOf and DataFits of a new task of the service's spec.
 func (s *Snapshot) describeData(t *Draft, key Key) {

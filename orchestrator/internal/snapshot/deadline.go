@@ -54,7 +54,7 @@ func (t *Task) StopsUntil() (until time.Time) {
 // for a task that waits for others, runs, is excused, or was withdrawn by an operator. The time to pass a probe
 // begins when the dependencies of the service are up.
 func (t *Task) StartDeadline() (at time.Time, limit time.Duration) {
-	if t.Status.State < api.TaskStateStarting || t.Sound() {
+	if t.Reported == Pending || t.Sound() {
 		return t.ownStartDeadline(time.Time{})
 	}
 	return t.ownStartDeadline(t.missedArrival().at)
@@ -77,11 +77,11 @@ func (t *Task) ownStartDeadline(earliest time.Time) (at time.Time, limit time.Du
 		limit = task.PrepareLimit
 	case state == api.TaskStateReady && t.DesiredState < api.TaskStateRunning:
 		return time.Time{}, 0
-	case state < api.TaskStateStarting:
+	case t.Reported == Pending:
 		begin, limit = loop.Later(begin, since), task.PrepareLimit
 	case condition.Held(t.Task):
 		begin, limit = since, task.WithdrawnLimit
-	case state == api.TaskStateStarting:
+	case t.Reported == Starting:
 		begin, limit = since, task.StartBound(t.Task)
 	case c.Unhealthy(), c.Unconfirmed && t.Sound():
 		begin, limit = since, task.WithdrawnLimit

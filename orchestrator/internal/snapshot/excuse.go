@@ -56,7 +56,7 @@ func (t *Task) ExcusedBy() string {
 		return ""
 	}
 	last, failedAt := t.missedArrival(), t.s.Now
-	if task.Ended(t.Task) {
+	if t.Reported == Ended {
 		failedAt = task.Since(t.Task)
 	}
 	if task.Served(t.Task) && failedAt.After(last.at.Add(healthcheck.RequiredGrace)) {
@@ -118,10 +118,10 @@ func (s *Snapshot) jobEndsAt(limit time.Time) (at time.Time) {
 		return time.Time{}
 	}
 	for _, t := range s.Tasks {
-		if t.Status.State == api.TaskStateCompleted {
+		if t.Completed() {
 			at = loop.Later(at, task.Since(t.Task))
 		}
-		mayRun := !task.Ended(t.Task) && t.DesiredState <= api.TaskStateCompleted
+		mayRun := t.Reported != Ended && t.DesiredState <= api.TaskStateCompleted
 		if mayRun && !task.FindsNoNode(t.Task) && len(s.Held) == 0 {
 			return limit
 		}
@@ -132,7 +132,7 @@ func (s *Snapshot) jobEndsAt(limit time.Time) (at time.Time) {
 // upAt is Snapshot.upAt for the last task of a slot.
 func (t *Task) upAt(limit time.Time) time.Time {
 	switch {
-	case ranToItsEnd(t):
+	case t.RanToItsEnd():
 		return task.Since(t.Task)
 	case !t.Live, t.Tally().Count >= brokenAfter, t.WaitsForVolume():
 		return time.Time{}
@@ -163,7 +163,7 @@ func (t *Task) runningUpAt(limit time.Time) time.Time {
 			return time.Time{} // its status tells of an outage, and not of its start
 		}
 		return since
-	case hasNoClients(t) && t.s.Tasks.Any(ranToItsEnd):
+	case hasNoClients(t) && t.s.Tasks.Any((*Task).RanToItsEnd):
 		return limit // it has been a migration before
 	case !hasNoClients(t), t.s.Tasks.Any(wasWorker):
 		return since.Add(healthcheck.RequiredGrace) // nothing tells when it is ready
@@ -203,11 +203,6 @@ func (t *Task) WasServer() bool {
 	}
 	isWatched := preset.In(t.ServiceAnnotations.Labels) && !traits.OfTask(t.Task).Has(traits.HostNetwork) // by its node
 	return isProbed(t) || isWatched && !hasNoClients(t)
-}
-
-// ranToItsEnd reports whether a task has exited with 0, and is not restarted.
-func ranToItsEnd(t *Task) bool {
-	return t.Status.State == api.TaskStateCompleted && !task.RestartsCompleted(t.Task)
 }
 
 // wasWorker reports whether a task has run without clients until it was stopped.

@@ -3,8 +3,6 @@
 package snapshot
 
 import (
-	"github.com/moby/swarmkit/v2/api"
-
 	"satld/internal/model/replica"
 	"satld/internal/model/traits"
 )
@@ -91,7 +89,7 @@ func (sl *Slot) replicaNumber() uint64 {
 // mayNeedItsNumber reports whether data may depend on the number of a slot's replica. A task claims its unnamed
 // volumes before it starts, so only a start shows that it has none.
 func (sl *Slot) mayNeedItsNumber() bool {
-	return sl.keepsUnnamed() || !sl.Tasks.Any(func(t *Task) bool { return t.Status.State >= api.TaskStateRunning })
+	return sl.keepsUnnamed() || !sl.Tasks.Any(func(t *Task) bool { return t.Runs() || t.Reported == Ended })
 }
 
 // keepsUnnamed reports whether the slot's replica has unnamed volumes. A successor gets them only after its creation, so

@@ -100,7 +100,7 @@ func (sl *Slot) Concluded() bool { return sl.Tasks.Any(concludesRollout) }
 // HasCompleted reports whether the new task of a slot was meant to run once, and has done so. Old tasks stay until a promotion.
 func (sl *Slot) HasCompleted() bool {
 	return !sl.s.Canaries.Holds && sl.Tasks.Any(func(t *Task) bool {
-		ranOnce := t.Status.State == api.TaskStateCompleted && t.State.Rollout.Proven()
+		ranOnce := t.Completed() && t.State.Rollout.Proven()
 		return ranOnce && concludesRollout(t) && !t.HasOlderSpec() && !mayBeBrokenServer(t)
 	})
 }

@@ -103,7 +103,7 @@ func classify(t *Task) {
 
 // isWanted reports whether a task is meant to get traffic.
 func isWanted(t *Task) bool {
-	return t.Node != nil && t.DesiredState == api.TaskStateRunning && !t.HeldBack() && !t.State.Stop.Suspended
+	return t.Node != nil && t.ToldToRun() && !t.HeldBack() && !t.State.Stop.Suspended
 }
 
 // mayServeUnheard reports whether only its node knows if a task serves.

@@ -168,7 +168,7 @@ func (sl *Slot) Occupied() bool {
 
 // runsAgain reports whether a migration was deployed again after the last task of a slot had failed.
 func runsAgain(last *Task) bool {
-	if !last.s.Migration || last.Outdated || last.Status.State == api.TaskStateCompleted {
+	if !last.s.Migration || last.Outdated || last.Completed() {
 		return false
 	}
 	return !last.HasCurrentVersion()

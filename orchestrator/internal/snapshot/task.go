@@ -56,7 +56,19 @@ func (s *Snapshot) wrap(stored *api.Task) Task {
 func (t *Task) Has(c cause.Cause) bool { return t.Causes.Has(c) }
 
 // Runs reports whether a task is RUNNING, with or without traffic.
-func (t *Task) Runs() bool { return t.Status.State == api.TaskStateRunning }
+func (t *Task) Runs() bool { return t.Reported >= Withdrawn }
+
+// ComesUp reports whether a task has a node, and is not RUNNING yet.
+func (t *Task) ComesUp() bool { return task.Occupies(t.Task) && !t.Runs() }
+
+// Completed reports whether a task has exited with 0. Its role is Ended, as after a failure.
+func (t *Task) Completed() bool { return t.Status.State == api.TaskStateCompleted }
+
+// RanToItsEnd reports whether a task has completed, and is not restarted.
+func (t *Task) RanToItsEnd() bool { return t.Completed() && !task.RestartsCompleted(t.Task) }
+
+// ToldToRun reports whether a task of a service was told to start, and not to stop. It may have any role.
+func (t *Task) ToldToRun() bool { return t.DesiredState == api.TaskStateRunning }
 
 // Serves reports whether a task gets traffic, according to its status.
 func (t *Task) Serves() bool { return t.Reported == Serving }
@@ -145,8 +157,7 @@ func (t *Task) AwaitsReport() bool {
 
 // MayHaveStarted reports whether a starting task, whose node exists, may have begun to serve since that last reported.
 func (t *Task) MayHaveStarted() bool {
-	starting := t.Status.State < api.TaskStateRunning && task.Occupies(t.Task)
-	if !starting || t.replacesAnother() {
+	if !t.ComesUp() || t.replacesAnother() {
 		return false
 	}
 	return t.unreported() || t.Absent() || !t.Reachable()
@@ -154,7 +165,7 @@ func (t *Task) MayHaveStarted() bool {
 
 // MayLinger reports whether a task runs on a draining node, and has not reached the deadline.
 func (t *Task) MayLinger() bool {
-	if !t.Has(cause.Drain) || t.DesiredState != api.TaskStateRunning {
+	if !t.Has(cause.Drain) || !t.ToldToRun() {
 		return false
 	}
 	started := t.Runs() || condition.Held(t.Task)
