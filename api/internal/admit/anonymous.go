@@ -180,15 +180,15 @@ const giveUpUnnamed = "if you do not need these files, mount a tmpfs there, or r
 
 // checkCanaryData refuses canaries that could not start, because the old task has an unnamed volume to itself.
 func (k *Checker) checkCanaryData(next *api.ServiceSpec, current *api.Service) error {
-	if data, keeps := k.keptUnnamed(next, current); keeps {
+	if data, keeps := k.keptUnnamed(k.identified(next, current), current); keeps {
 		return fault.Conflict("label %s: a canary cannot share %s: remove the label, or %s", traits.LabelCanaries, data, giveUpUnnamed)
 	}
 	return nil
 }
 
-// keptUnnamed returns an unnamed volume that a service keeps with its next spec.
+// keptUnnamed returns an unnamed volume that a service keeps with an identified spec.
 func (k *Checker) keptUnnamed(next *api.ServiceSpec, current *api.Service) (name string, keeps bool) {
-	hold, held := traits.Describe(traits.FromStore(k.identified(next, current)), k.seenBefore(next, current)).Held(traits.WritesUnnamed)
+	hold, held := k.traitsAfter(next, current).Held(traits.WritesUnnamed)
 	return hold.Name, held
 }
 

@@ -33,15 +33,20 @@ func (k *Checker) NewDescription(next *api.ServiceSpec, current *api.Service) st
 	return ""
 }
 
-// seenBefore returns what the tasks of a service have found that also holds for its next spec.
+// seenBefore returns what the tasks of a service have found that also holds for an identified spec.
 func (k *Checker) seenBefore(next *api.ServiceSpec, current *api.Service) (seen traits.Seen) {
-	if !renews(current, k.identified(next, current)) {
+	if !renews(current, next) {
 		seen.Unnamed = k.unnamedOf(current)
 	}
 	k.Cluster.Store().View(func(tx store.ReadTx) {
 		seen.NoListener = condition.NoListener(traits.Current(storepeek.TasksOf(tx, current.ID))...)
 	})
 	return seen
+}
+
+// traitsAfter describes a service with an identified spec, and with what its tasks have found.
+func (k *Checker) traitsAfter(next *api.ServiceSpec, current *api.Service) traits.Description {
+	return traits.Describe(traits.FromStore(next), k.seenBefore(next, current))
 }
 
 func (k *Checker) describe(spec *api.ServiceSpec, seen traits.Seen) string {

@@ -26,7 +26,7 @@ func (k *Checker) GapWarning(declared *swarm.ServiceSpec, next *api.ServiceSpec,
 	if r := next.GetReplicated(); current == nil || choseOrder || chosePreset || r != nil && r.Replicas != 1 {
 		return ""
 	}
-	d := k.traitsOf(next, k.seenBefore(next, current))
+	d := k.traitsOf(next, k.seenBefore(k.identified(next, current), current))
 	if d.Order != traits.StopFirst || d.Overlap != traits.Freely || d.Lifetime.IsJob() || k.runningTasks(current) != 1 {
 		return ""
 	}
@@ -39,7 +39,8 @@ func (k *Checker) GuessedGapWarning(next *api.ServiceSpec, current *api.Service)
 	if current == nil || !facts.Filled(next.Annotations.Labels).Has(facts.UpdateOrder) {
 		return ""
 	}
-	seen := k.seenBefore(next, current)
+	identified := k.identified(next, current)
+	seen := k.seenBefore(identified, current)
 	d := k.traitsOf(next, seen)
 	if !d.Single || d.Lifetime.IsJob() || seen.NoListener || k.runningTasks(current) != 1 {
 		return ""
@@ -49,7 +50,7 @@ func (k *Checker) GuessedGapWarning(next *api.ServiceSpec, current *api.Service)
 			"If two copies may run at once, set start-first" + howFor(next, startFirst)
 	}
 	if hold, held := d.Held(traits.WritesUnnamed); held && len(seen.Unnamed) > 0 {
-		return escape.Line(gapText(next) + ". It may keep data in " + hold.Name + ". " + noDataAdvice(k.identified(next, current)))
+		return escape.Line(gapText(next) + ". It may keep data in " + hold.Name + ". " + noDataAdvice(identified))
 	}
 	return ""
 }

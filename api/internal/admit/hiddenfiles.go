@@ -60,7 +60,7 @@ func (k *Checker) hiddenByUnnamed(next *api.ServiceSpec, current *api.Service, n
 	if !facts.OfCompose(next.Annotations.Labels) {
 		return nil
 	}
-	for _, data := range traits.Describe(traits.FromStore(k.identified(next, current)), k.seenBefore(next, current)).Data {
+	for _, data := range k.traitsAfter(k.identified(next, current), current).Data {
 		if data.Kind != traits.Unnamed {
 			continue
 		}
