@@ -5,18 +5,9 @@ package allocator
 import (
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/cluster/internal/volumestate"
 	"satld/internal/model/replica"
 	"satld/swarmspec"
 )
-
-// mayTie reports whether a task mayBeTied, or is about to get the unnamed volumes of its replica.
-func (p *volumePlacer) mayTie(t *api.Task) bool { return mayBeTied(t) || hasUnnamed(p.volumes, t) }
-
-func hasUnnamed(volumes volumestate.State, t *api.Task) bool {
-	_, has := volumes.Unnamed[replica.Of(t)]
-	return has
-}
 
 // withUnnamed returns a task with the unnamed volumes of its replica, which then count like named ones. A task that is
 // already allocated gets only those that it has. It is a copy if they have changed.

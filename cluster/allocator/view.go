@@ -252,9 +252,15 @@ func mayBeTied(t *api.Task) bool {
 	return replica.Of(t).IsGiven() || hasFixedAddress(t) || len(traits.OfTask(t).Data) > 0
 }
 
-// needsPlacing is volumePlacer.mayTie for a caller that has not read the volumes.
+// needsPlacing reports whether a task mayBeTied, or is about to get the unnamed volumes of its replica.
 func needsPlacing(tx store.ReadTx, t *api.Task) bool {
 	return mayBeTied(t) || volumestate.HasUnnamed(tx, replica.Of(t))
+}
+
+// needsPlacing is the same for a pass that has read the volumes.
+func (p *volumePlacer) needsPlacing(t *api.Task) bool {
+	_, hasUnnamed := p.volumes.Unnamed[replica.Of(t)]
+	return hasUnnamed || mayBeTied(t)
 }
 
 func writesData(t *api.Task) bool {

@@ -70,7 +70,7 @@ func newVolumePlacer(v allocView) *volumePlacer {
 	}
 	p.dirs = newDirectories(v, p.nodes)
 	for _, t := range v.tasks {
-		if p.mayTie(t) {
+		if p.needsPlacing(t) {
 			p.tasks[slotOf(t)] = append(p.tasks[slotOf(t)], t)
 			p.take(t)
 		}
@@ -101,7 +101,7 @@ func (p *volumePlacer) take(t *api.Task) {
 
 // update replaces a task by its new version, so that the next one takes it into account.
 func (p *volumePlacer) update(t *api.Task) {
-	if !p.mayTie(t) {
+	if !p.needsPlacing(t) {
 		return
 	}
 	for _, list := range [][]*api.Task{p.tasks[slotOf(t)], p.dirs.tasks} {
