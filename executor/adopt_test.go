@@ -17,7 +17,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/executor/internal/record"
-	"satld/healthcheck"
+	"satld/internal/model/condition"
 )
 
 // If the runtime cannot tell whether a container is running, the daemon starts
@@ -160,7 +160,7 @@ func TestEndByRestartOfMachine(t *testing.T) {
 			b.open()
 			defer b.close()
 			err := controllerOf(t, b, task).Wait(t.Context())
-			if (err == nil) != (c.job && c.code == 0) || err != nil && strings.HasSuffix(err.Error(), healthcheck.MachineRestarted) != c.want {
+			if (err == nil) != (c.job && c.code == 0) || err != nil && strings.HasSuffix(err.Error(), condition.TextMachineRestarted) != c.want {
 				t.Errorf("boot %q, exit code %d, job %v: Wait returned %v", c.boot, c.code, c.job, err)
 			}
 		})

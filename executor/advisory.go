@@ -27,7 +27,7 @@ func (r *run) watchAdvisory(ctx context.Context) {
 	check, _ := rec.AdvisoryCheck() // followsAdvisory has found one
 	w := advisory.Watch{State: rec.AdvisoryState()}
 	for {
-		attempt := r.probes.maker.NewProbe(advisorySettings(check), r.probes.endpoint(r.c, rec)).Attempt(ctx, advisory.Timeout)
+		attempt := r.probes.newProbe(advisorySettings(check), r.probes.endpoint(r.c, rec)).Attempt(ctx, advisory.Timeout)
 		result, counts := r.advisoryResult(ctx, rec, check, attempt, w.Passed)
 		if ctx.Err() != nil {
 			return

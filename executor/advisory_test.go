@@ -75,7 +75,7 @@ func TestHealthLabelOfImage(t *testing.T) {
 			b, task := newBench(t), webTask(nil)
 			defer b.close()
 			b.images.noHealthcheck, b.images.labels = true, map[string]string{advisory.Label: url}
-			b.node.taskExecutor.probes.maker = c.says
+			b.node.taskExecutor.probes.newProbe = c.says.NewProbe
 			b.nets.servers = func() []sockets.Server {
 				if c.listens == "" {
 					return nil

@@ -20,8 +20,7 @@ import (
 
 // backends publishes the containers of this node to the traffic system.
 type backends struct {
-	traffic  traffic.Traffic
-	table    table
+	traffic  Traffic
 	networks Networks
 	operator *operatorState
 	log      logger
@@ -64,34 +63,15 @@ func stageOf(r Record) condition.Stage {
 // choice returns what this node has decided about a container. There is no reason against one that
 // is not published.
 func (b *backends) choice(r Record) condition.Choice {
-	table, ok := b.table.(chooser)
-	if !ok {
-		return b.inferChoice(r)
-	}
-	if c, known := table.Choice(r.ID); known {
+	if c, known := b.traffic.Choice(r.ID); known {
 		return c
 	}
 	return condition.Choice{}
 }
 
-// inferChoice returns the part of a choice that concerns a task's health, for a traffic system that is no chooser.
-func (b *backends) inferChoice(r Record) condition.Choice {
-	table := optional[ejector](b.table)
-	c := condition.Choice{Standing: b.standing(r)}
-	failsOpen := r.FailOpen && slices.Contains(table.FailOpen(), r.ServiceID)
-	switch {
-	case c.Traffic == condition.Fallback && !failsOpen:
-		c.Reason = condition.ReasonUnhealthy
-	case table.Ejected(r.ID):
-		c.Reason = condition.ReasonEjected
-	}
-	c.Replaced = !c.Serves() && b.table.Served(r.ServiceID) && b.othersServe(r)
-	return c
-}
-
 // othersServe reports whether another task of a task's service is known to serve.
 func (b *backends) othersServe(r Record) bool {
-	return b.table.Availability(r.ServiceName, r.ID).Serves()
+	return b.traffic.Availability(r.ServiceName, r.ID).Serves()
 }
 
 // notServing returns why a container gets no traffic, or "" if it does. For a starting
@@ -254,10 +234,10 @@ func (b *backends) awaitConfirmed(ctx context.Context, c *Container) error {
 	run, cancel := endsWith(ctx, done)
 	defer cancel()
 	flush := func(ctx context.Context) error {
-		if err := b.table.Flush(ctx); err != nil {
+		if err := b.traffic.Flush(ctx); err != nil {
 			return err
 		}
-		return b.flushPorts(ctx, c.id)
+		return b.traffic.FlushPorts(ctx, c.id)
 	}
 	err := withTimeout(run, entryTimeout, flush)
 	for errors.Is(err, context.DeadlineExceeded) && run.Err() == nil && b.othersServe(rec) {
@@ -270,14 +250,9 @@ func (b *backends) awaitConfirmed(ctx context.Context, c *Container) error {
 	return ctx.Err()
 }
 
-// flushPorts waits for the sockets of a container's published ports. Those of a long range change after the packet filter.
-func (b *backends) flushPorts(ctx context.Context, id string) error {
-	return optional[portFlusher](b.table).FlushPorts(ctx, id)
-}
-
 func (b *backends) setStage(r Record) {
 	if stage := stageOf(r); stage != condition.Live {
-		b.table.SetStage(r.ID, traffic.StageOf(stage))
+		b.traffic.SetStage(r.ID, traffic.StageOf(stage))
 	}
 }
 
@@ -315,7 +290,7 @@ func (b *backends) end(ctx context.Context, c *Container, handOver bool, sending
 		ended := b.backend(rec).With(condition.Standing{Traffic: condition.NoProcess, Stop: condition.HandedOver})
 		err = b.traffic.Put(ctx, ended) // traffic does not wait for the answer of sending
 		if !rec.HandedOver && b.knownToPeers(rec) {
-			if err := withTimeout(ctx, stop.TakeoverLimit, b.table.Confirm); err != nil {
+			if err := withTimeout(ctx, stop.TakeoverLimit, b.traffic.Confirm); err != nil {
 				b.log.with(rec).Info("hand-over not confirmed by all nodes; continuing", "err", err)
 			}
 		}

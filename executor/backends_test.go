@@ -59,14 +59,7 @@ func TestBackend(t *testing.T) {
 	}
 }
 
-// releasedTraffic has the methods that 0.4.0 asked of a traffic system.
-type releasedTraffic struct {
-	traffic.Traffic
-	table
-	ejector
-}
-
-func TestTrafficWithoutChoices(t *testing.T) {
+func TestChoiceExplainsWhyATaskDoesNotServe(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
 	unhealthy := func(r *Record) { r.Phase, r.Reason = record.PhaseUnhealthy, "unhealthy" }
@@ -87,8 +80,7 @@ func TestTrafficWithoutChoices(t *testing.T) {
 	} {
 		whole := traffic.New(traffic.Config{})
 		backends := *b.node.taskExecutor.backends
-		backends.traffic = releasedTraffic{whole, whole, whole}
-		backends.table = optional[table](backends.traffic)
+		backends.traffic = whole
 		task, sibling := servingRecord(c.task), servingRecord(c.sibling)
 		sibling.ID, sibling.TaskID = "c2", "t2"
 		for _, r := range []Record{task, sibling} {
@@ -229,7 +221,7 @@ func TestFailsOpen(t *testing.T) {
 	} {
 		table, backends := traffic.New(traffic.Config{}), b.node.taskExecutor.backends
 		own, other := servingRecord(c.change), servingRecord(c.other)
-		other.ID, backends.table = "c2", table
+		other.ID, backends.traffic = "c2", table
 		for _, r := range []Record{own, other} {
 			if err := table.Put(t.Context(), backends.backend(r)); err != nil {
 				t.Fatal(err)
@@ -238,10 +230,6 @@ func TestFailsOpen(t *testing.T) {
 		if got := backends.failsOpen(own); got != c.want {
 			t.Errorf("%s: failsOpen = %t", c.name, got)
 		}
-	}
-	b.node.taskExecutor.backends.table = optional[table](struct{ traffic.Traffic }{b.traffic})
-	if b.node.taskExecutor.backends.failsOpen(servingRecord(unhealthy)) {
-		t.Error("a container fails open with a traffic system that does not support it")
 	}
 }
 

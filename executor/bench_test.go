@@ -75,7 +75,7 @@ func (b *bench) open() {
 func (b *bench) config() Config {
 	cfg := Config{
 		StateDir: b.dir, Hostname: "here", Runtime: b.rt, Images: b.images, Networks: b.nets, Volumes: b.volumes, JailFirst: b.jails, Boot: b.boot,
-		Traffic: b.traffic, Prober: b.monitor, Events: b.events, write: b.write,
+		Traffic: b.traffic, Monitor: b.monitor, NewProbe: healthcheck.NewProbe, Events: b.events, write: b.write,
 	}
 	if b.leader != nil {
 		cfg.Leader = b.leader

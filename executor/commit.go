@@ -47,7 +47,7 @@ func (a *containerAPI) Commit(ctx context.Context, ref string, req CommitRequest
 	}
 	if img, err := a.images.Get(rec.ImageID); err == nil {
 		if !spec.HasEnv(img.Config.Config.Env, "PATH") { // spec.FillFrom adds it to each container
-			own.Env = slices.DeleteFunc(own.Env, func(kv string) bool { return kv == "PATH="+DefaultPath })
+			own.Env = slices.DeleteFunc(own.Env, func(kv string) bool { return kv == "PATH="+spec.DefaultPath })
 		}
 		own = mergeConfig(own, img.Config.Config) // for what a container does not take over
 	}
@@ -111,7 +111,7 @@ func (a *containerAPI) freeze(ctx context.Context, c *Container) (resume func(),
 // guardPause makes a pause end without this daemon, until unguard is called. If that fails, the backup matters more, and
 // the next daemon resumes the container.
 func (a *containerAPI) guardPause(ctx context.Context, c *Container) (unguard func()) {
-	unguard, err := optional[pauseGuard](a.runtime).ResumeIfAbandoned(ctx, c.runtimeID())
+	unguard, err := a.runtime.ResumeIfAbandoned(ctx, c.runtimeID())
 	if err != nil {
 		if ctx.Err() == nil {
 			a.log.with(c.record()).Warn("container stays paused if satld ends during this commit or snapshot", "err", err)

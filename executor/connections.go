@@ -122,7 +122,7 @@ func (r *run) closeConnections(ctx context.Context) error {
 		closer.Busy = r.c.record().Load == condition.Busy
 		due, last := closer.Due(clients, time.Now())
 		if closed += len(due); len(due) > 0 {
-			err = r.probes.sampler.Drop(ctx, rec.RuntimeID(), due)
+			err = r.probes.networks.Drop(ctx, rec.RuntimeID(), due)
 		}
 		wait := outlier.SampleEvery
 		if len(clients) == 0 {
@@ -143,7 +143,7 @@ func (r *run) closeUnused(ctx context.Context) {
 	clients, err := r.clients(ctx, rec)
 	unused := slices.DeleteFunc(clients, func(c sockets.Conn) bool { return !outlier.Unused(c, condition.Patience) })
 	if len(unused) > 0 {
-		err = r.probes.sampler.Drop(ctx, rec.RuntimeID(), unused)
+		err = r.probes.networks.Drop(ctx, rec.RuntimeID(), unused)
 	}
 	if err != nil && ctx.Err() == nil {
 		r.log.with(rec).Warn("cannot close unused connections of withdrawn task", "err", err)
@@ -152,11 +152,11 @@ func (r *run) closeUnused(ctx context.Context) {
 
 // clients samples the task's sockets, and returns the connections of its clients. The traffic table gets its listeners.
 func (r *run) clients(ctx context.Context, rec Record) ([]sockets.Conn, error) {
-	sample, err := r.probes.sampler.Sockets(ctx, rec.RuntimeID())
+	sample, err := r.probes.networks.Sockets(ctx, rec.RuntimeID())
 	if err != nil {
 		return nil, err
 	}
-	r.backends.table.SetListeners(rec.ID, sample.Listeners)
+	r.backends.traffic.SetListeners(rec.ID, sample.Listeners)
 	return slices.DeleteFunc(sample.Conns, func(c sockets.Conn) bool { return !r.isClient(r.c, rec, c) }), nil
 }
 
@@ -165,7 +165,7 @@ func (r *run) clients(ctx context.Context, rec Record) ([]sockets.Conn, error) {
 func (s *supervisor) isClient(ctr *Container, rec Record, c sockets.Conn) bool {
 	published := slices.ContainsFunc(rec.Ports, func(p redirect.Port) bool { return p.Proto == "tcp" && p.Target == c.Local.Port() })
 	_, probe := ctr.probing.Load(c.Remote)
-	return (c.Inbound || published) && !c.Closed && !probe && !s.backends.table.HasAddr(rec.ServiceID, c.Remote.Addr())
+	return (c.Inbound || published) && !c.Closed && !probe && !s.backends.traffic.HasAddr(rec.ServiceID, c.Remote.Addr())
 }
 
 // noteProbe implements probe.Target.Opened.
@@ -200,12 +200,12 @@ func (s *supervisor) resetConnections(of []*Container, to []netip.Addr) (failed 
 			continue
 		}
 		err := withTimeout(s.bg.ctx, sampleTimeout, func(ctx context.Context) error {
-			sample, err := s.probes.sampler.Sockets(ctx, rec.RuntimeID())
+			sample, err := s.probes.networks.Sockets(ctx, rec.RuntimeID())
 			lost := slices.DeleteFunc(sample.Conns, func(c sockets.Conn) bool { return c.Closed || !slices.Contains(to, c.Remote.Addr()) })
 			if len(lost) == 0 {
 				return err
 			}
-			return s.probes.sampler.Drop(ctx, rec.RuntimeID(), lost)
+			return s.probes.networks.Drop(ctx, rec.RuntimeID(), lost)
 		})
 		if err != nil && s.bg.ctx.Err() == nil {
 			s.log.with(rec).Warn("cannot reset connections to a lost machine", "err", err)

@@ -11,11 +11,34 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/executor/internal/mounts"
 	"satld/executor/internal/record"
 	"satld/executor/internal/stop"
 	"satld/healthcheck"
 	"satld/internal/util/loop"
 	"satld/jail"
+)
+
+type (
+	// Record is what the state directory says about a container.
+	Record = record.Record
+	// State is the state of a container, as Docker clients see it.
+	State = record.State
+	// Endpoint is a container's membership in a network.
+	Endpoint = record.Endpoint
+	// MountPoint is a mount of a container, as its creation resolved it.
+	MountPoint = mounts.MountPoint
+)
+
+// The states of a container.
+const (
+	Created    = record.Created
+	Running    = record.Running
+	Paused     = record.Paused
+	Exited     = record.Exited
+	Removing   = record.Removing
+	Dead       = record.Dead
+	Restarting = record.Restarting
 )
 
 // Container is one container of this node. Its lock guards the record, and is never held

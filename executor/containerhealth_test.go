@@ -114,15 +114,10 @@ func TestHealthLabelsThatContainersRefuse(t *testing.T) {
 	})
 }
 
-// unwatched is a Prober without containers.
-type unwatched struct{ Prober }
-
-func (unwatched) Get(string) (healthcheck.Health, bool) { return healthcheck.Health{}, false }
-
 // Clients that wait for a container to become healthy must see that it has a healthcheck, also
 // between two runs.
 func TestHealthWhileRestarting(t *testing.T) {
-	p := &probes{prober: unwatched{}}
+	p := &probes{monitor: healthcheck.NewMonitor(healthcheck.Options{})}
 	for state, want := range map[State]bool{Created: false, Restarting: true, Exited: false} {
 		c := newContainer(Record{State: state, Config: &container.Config{Healthcheck: &container.HealthConfig{Test: []string{"CMD", "true"}}}, HostConfig: &container.HostConfig{}})
 		if h := p.health(c); (h != nil) != want || h != nil && h.Status != healthcheck.Starting {

@@ -435,7 +435,9 @@ func TestInterruptedStartIsCleanedUp(t *testing.T) {
 // The description must not change between calls: the agent would open a new
 // session and write to the store.
 func TestDescriptionIsTheSameEachTime(t *testing.T) {
-	e := &taskExecutor{supervisor: &supervisor{runtime: &fakeRuntime{}}}
+	b := newBench(t)
+	defer b.close()
+	e := b.node
 	first, err := e.Describe(t.Context())
 	if err != nil {
 		t.Fatal(err)

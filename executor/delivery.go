@@ -100,10 +100,10 @@ func (s *supervisor) deliver(c *Container, limit time.Duration) {
 func (s *supervisor) sending(ctx context.Context, rec Record) (sending bool) {
 	err := withTimeout(ctx, sampleTimeout, func(ctx context.Context) (err error) {
 		if s.jailFirst {
-			sending, err = s.remover.jails.JailRemains(ctx, rec.RuntimeID())
+			sending, err = s.remover.runtime.JailRemains(ctx, rec.RuntimeID())
 			return err
 		}
-		sample, err := s.probes.sampler.Sockets(ctx, rec.RuntimeID())
+		sample, err := s.probes.networks.Sockets(ctx, rec.RuntimeID())
 		sending = sample.Sending()
 		return err
 	})

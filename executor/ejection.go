@@ -37,7 +37,7 @@ func (r *run) watchForFailure(ctx context.Context) {
 	r.health.Eject(ejectionOf(rec))
 	ports := r.newPortsProbe(rec)
 	defer r.endChecks(ports)
-	r.probes.prober.Watch(healthcheck.Watch{
+	r.probes.monitor.Watch(healthcheck.Watch{
 		ID: r.c.checksID(), TaskID: rec.TaskID, Service: rec.ServiceID, Node: r.health, Role: taskhealth.Checks, Probe: ports,
 		// For a Prober that knows no roles, this is a light probe without consequences.
 		Settings: healthcheck.Settings{Kind: healthcheck.TCP, Action: healthcheck.None, Interval: time.Hour, StartInterval: time.Hour},
@@ -66,7 +66,7 @@ func ejectionOf(r Record) taskhealth.Ejection {
 
 // endChecks ends the checks, and then frees what they have used.
 func (r *run) endChecks(ports *portsProbe) {
-	err := r.bg.bounded(probeStopTimeout, func(ctx context.Context) error { return r.probes.prober.Remove(ctx, r.c.checksID()) })
+	err := r.bg.bounded(probeStopTimeout, func(ctx context.Context) error { return r.probes.monitor.Remove(ctx, r.c.checksID()) })
 	if err != nil && r.bg.ctx.Err() == nil {
 		r.log.with(r.c.record()).Warn("check still running", "err", err)
 	}
@@ -110,7 +110,7 @@ func (r *run) newPortsProbe(rec Record) *portsProbe {
 	if rec.LostPort != 0 {
 		p.lost, p.ports.Expected = rec.LostPort, []uint16{rec.LostPort}
 	}
-	if ports, err := r.probes.sampler.Ports(rec.RuntimeID()); err != nil {
+	if ports, err := r.probes.networks.Ports(rec.RuntimeID()); err != nil {
 		r.log.with(rec).Warn("cannot watch the listening sockets of task: only its probe can eject it", "err", err)
 	} else {
 		p.sockets = ports
@@ -146,7 +146,7 @@ func (p *portsProbe) Attempt(context.Context, time.Duration) probe.Result {
 func (p *portsProbe) lastPass() time.Time {
 	ids := []string{p.c.id, p.c.readyID()}
 	for i, s := range p.c.record().Probing().All() {
-		h, _ := p.probes.prober.Get(ids[i])
+		h, _ := p.probes.monitor.Get(ids[i])
 		if last := len(h.Log) - 1; s.GatesRunning() && last >= 0 && h.FailingStreak == 0 && !h.Log[last].Busy {
 			return h.Log[last].Start
 		}

@@ -57,7 +57,7 @@ func (rep *reporter) evidence(c *Container, rec Record) healthcheck.Evidence {
 	if e.Failing() {
 		e.Listening, e.ProbeDefect = rep.listening(c, rec), rep.probeDefect(c, rec, h)
 		if e.Volumes == nil {
-			e.Volumes = slices.DeleteFunc(rep.space.Disks(), func(d diskspace.Disk) bool { return !slices.Contains(writtenVolumes(rec), d.Volume) })
+			e.Volumes = slices.DeleteFunc(rep.volumes.Disks(), func(d diskspace.Disk) bool { return !slices.Contains(writtenVolumes(rec), d.Volume) })
 		}
 	}
 	if hangs(e) {

@@ -56,7 +56,7 @@ func (rep *reporter) examineCrash(c *Container, exit jail.Exit) {
 	}
 	var space []diskspace.Disk
 	for _, name := range writtenVolumes(rec) {
-		if disk := rep.space.Measure(rep.bg.ctx, name); disk.Size > 0 {
+		if disk := rep.volumes.Measure(rep.bg.ctx, name); disk.Size > 0 {
 			space = append(space, disk)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"satld/image"
+	"satld/internal/host/fstree"
 )
 
 type fakeImages struct {
@@ -74,3 +75,5 @@ func (f *fakeImages) Sweep(context.Context, map[string]bool) error {
 	f.swept = true
 	return nil
 }
+
+func (*fakeImages) Layers(string) (fstree.Stack, error) { return nil, nil }

@@ -4,6 +4,7 @@ package executor
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net/netip"
 	"slices"
@@ -32,9 +33,9 @@ type fakeNetworks struct {
 	servers   func() []sockets.Server        // nil: they are not known
 }
 
-func (f *fakeNetworks) Servers(ctx context.Context, id string, udp bool) ([]sockets.Server, error) {
+func (f *fakeNetworks) Servers(context.Context, string, bool) ([]sockets.Server, error) {
 	if f.servers == nil {
-		return absent{}.Servers(ctx, id, udp)
+		return nil, errors.ErrUnsupported
 	}
 	return f.servers(), nil
 }
@@ -137,3 +138,7 @@ func (f *fakeNetworks) Ensure(_ context.Context, n network.Network) (network.Net
 	}
 	return n, nil
 }
+
+func (*fakeNetworks) CheckPlaces(context.Context, []network.Place) error { return nil }
+func (*fakeNetworks) Kept(string, network.Owner) netip.Addr              { return netip.Addr{} }
+func (*fakeNetworks) CloseIdle(string)                                   {}

@@ -16,6 +16,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
+	"satld/internal/host/oom"
 	"satld/jail"
 )
 
@@ -266,3 +267,9 @@ func (f *fakeRuntime) Check(ctx context.Context, _ jail.Spec) error {
 	defer f.mu.Unlock()
 	return cmp.Or(ctx.Err(), f.failCreate)
 }
+
+func (*fakeRuntime) ResumeIfAbandoned(context.Context, string) (func(), error) { return func() {}, nil }
+func (*fakeRuntime) MemoryKills([]string) map[string]oom.Kills                 { return nil }
+func (*fakeRuntime) FileLimitReached(context.Context, string) uint64           { return 0 }
+func (*fakeRuntime) EnforcesLimits() bool                                      { return true }
+func (*fakeRuntime) SyslogFails(string) (bool, error)                          { return false, nil }

@@ -156,3 +156,7 @@ func (f *fakeTraffic) serving(id string) bool {
 	defer f.mu.Unlock()
 	return f.backends[id].Serving
 }
+
+func (*fakeTraffic) FlushPorts(context.Context, string) error { return nil }
+func (*fakeTraffic) Distinct(string) bool                     { return false }
+func (*fakeTraffic) ServiceAt(netip.Addr) (string, bool)      { return "", true }

@@ -9,35 +9,25 @@ import (
 	"satld/internal/model/nodefault"
 )
 
-// faultyRuntime is a Runtime that knows which settings it does not carry out.
-type faultyRuntime interface {
-	EnforcesLimits() bool
-	SyslogFails(id string) (bool, error)
-}
-
 // reportFaults adds the labels of package nodefault to those of this node.
 func (e *taskExecutor) reportFaults(labels map[string]string) {
 	if e.otherFaults != nil {
 		e.otherFaults(labels)
 	}
-	runtime, ok := e.runtime.(faultyRuntime)
-	if !ok {
-		return
-	}
-	if !runtime.EnforcesLimits() {
+	if !e.runtime.EnforcesLimits() {
 		nodefault.Limits.Set(labels, "true")
 	}
-	nodefault.Syslog.Set(labels, strings.Join(e.failingSyslog(runtime), ", "))
+	nodefault.Syslog.Set(labels, strings.Join(e.failingSyslog(), ", "))
 }
 
 // failingSyslog returns the names of the running containers whose output does not reach their syslog server.
-func (e *taskExecutor) failingSyslog(runtime faultyRuntime) (names []string) {
+func (e *taskExecutor) failingSyslog() (names []string) {
 	for _, c := range e.registry.all() {
 		rec := c.record()
 		if !rec.State.Live() || rec.HostConfig == nil || rec.HostConfig.LogConfig.Type != "syslog" {
 			continue
 		}
-		fails, err := runtime.SyslogFails(rec.RuntimeID())
+		fails, err := e.runtime.SyslogFails(rec.RuntimeID())
 		if err != nil {
 			e.log.with(rec).Warn("cannot read whether output reaches syslog", "err", err)
 		}

@@ -40,12 +40,11 @@ func (s *supervisor) checkNewFiles(ctx context.Context, rec Record, m MountPoint
 }
 
 func (s *supervisor) firstNewFile(imageID, oldImageID, dir string) (string, error) {
-	images := optional[layeredImages](s.images)
-	files, err := images.Layers(imageID)
+	files, err := s.images.Layers(imageID)
 	if err != nil {
 		return "", err
 	}
-	old, err := images.Layers(oldImageID)
+	old, err := s.images.Layers(oldImageID)
 	if err != nil && !cerrdefs.IsNotFound(err) { // after `rmi -f`, each file counts as new
 		return "", err
 	}

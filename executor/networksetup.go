@@ -43,7 +43,6 @@ const (
 // networkSetup creates the networks that this node's containers need, and gets addresses in
 // overlay networks for containers of `run`.
 type networkSetup struct {
-	keeper   addressKeeper
 	networks Networks
 	leader   Leader // nil: there are no overlay networks
 	registry *registry
@@ -107,7 +106,7 @@ func (m *networkSetup) attach(ctx context.Context, c *Container) (Record, error)
 // requestAddress asks the leader for a container's address. Unless the user chose one, it prefers that of the
 // last container with its name. The release of either may still be under way.
 func (m *networkSetup) requestAddress(ctx context.Context, rec Record, e Endpoint) (netip.Addr, error) {
-	preferred := cmp.Or(e.Wanted, m.keeper.Kept(e.NetworkID, rec.Owner()))
+	preferred := cmp.Or(e.Wanted, m.networks.Kept(e.NetworkID, rec.Owner()))
 	for range keptAttempts {
 		if !preferred.IsValid() {
 			break

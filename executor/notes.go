@@ -22,7 +22,7 @@ const noteInterval = 5 * time.Second
 const fileLooks = 3
 
 // watchTasks records what is wrong with containers that run on, until the daemon stops.
-func (s *supervisor) watchTasks(counter oomCounter, files fileCounter) {
+func (s *supervisor) watchTasks() {
 	var short map[*Container]bool // of open files, at the last look
 	var grown map[*Container]growth
 	for look := 1; loop.Sleep(s.bg.ctx, noteInterval); look++ {
@@ -40,7 +40,7 @@ func (s *supervisor) watchTasks(counter oomCounter, files fileCounter) {
 				s.reports.noteStall(c)
 				grown[c] = s.notePinned(c, hadGrown[c])
 				if look%fileLooks == 0 || wasShort[c] || rec.FileLimit > 0 {
-					short[c] = s.noteFileLimit(c, files.FileLimitReached(s.bg.ctx, rec.RuntimeID()), wasShort[c])
+					short[c] = s.noteFileLimit(c, s.runtime.FileLimitReached(s.bg.ctx, rec.RuntimeID()), wasShort[c])
 				}
 			}
 			ids, running[rec.RuntimeID()] = append(ids, rec.RuntimeID()), c
@@ -48,7 +48,7 @@ func (s *supervisor) watchTasks(counter oomCounter, files fileCounter) {
 		if len(ids) == 0 {
 			continue
 		}
-		for id, kills := range counter.MemoryKills(ids) {
+		for id, kills := range s.runtime.MemoryKills(ids) {
 			s.noteOOMKills(running[id], kills)
 		}
 	}
@@ -99,7 +99,7 @@ func (s *supervisor) noteRedirect(c *Container) {
 	}
 	var log []healthcheck.Result
 	for _, id := range []string{c.id, c.readyID()} {
-		if h, ok := s.probes.prober.Get(id); ok {
+		if h, ok := s.probes.monitor.Get(id); ok {
 			log = append(log, h.Log...)
 		}
 	}

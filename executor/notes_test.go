@@ -16,7 +16,6 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"satld/executor/internal/mounts"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
 	"satld/internal/host/program"
@@ -33,7 +32,7 @@ func testViewOfEndedTask(t *testing.T) {
 	if err := errors.Join(os.WriteFile(host, []byte("#!/bin/sh\r\n"), 0o700), os.Symlink(host, filepath.Join(root, "link"))); err != nil {
 		t.Fatal(err)
 	}
-	rec := Record{Root: root, Config: &container.Config{}, Mounts: []mounts.MountPoint{
+	rec := Record{Root: root, Config: &container.Config{}, Mounts: []MountPoint{
 		{MountPoint: container.MountPoint{Type: "bind", Source: host, Destination: "/bound"}},
 		{MountPoint: container.MountPoint{Type: "tmpfs", Destination: "/tmp2"}},
 	}}
@@ -86,7 +85,7 @@ func TestNoteOfRedirect(t *testing.T) {
 		b, server := newBench(t, withLeader), new(answering)
 		defer b.close()
 		server.status.Store(302)
-		b.node.taskExecutor.probes.maker = server
+		b.node.taskExecutor.probes.newProbe = server.NewProbe
 		c := prepared(t, b, webTask(everySecond(3)))
 		if err := c.Start(t.Context()); err != nil {
 			t.Fatal(err)

@@ -83,7 +83,7 @@ func TestLateProbe(t *testing.T) {
 			defer b.close()
 			b.leader.may = true
 			server := &slowServer{from: time.Now().Add(time.Minute), hang: c.hang, delay: c.delay, status: c.status}
-			b.node.taskExecutor.probes.maker = server
+			b.node.taskExecutor.probes.newProbe = server.NewProbe
 			labels := map[string]string{preset.Label: preset.Production}
 			if c.noPreset {
 				labels = nil
@@ -121,7 +121,7 @@ func TestQueueOfTaskInDoubt(t *testing.T) {
 			})
 			defer b.close()
 			server := &slowServer{from: time.Now().Add(time.Minute), delay: 28 * time.Second, status: "200"}
-			b.node.taskExecutor.probes.maker = server
+			b.node.taskExecutor.probes.newProbe = server.NewProbe
 			running(t, b, everySecond(2), map[string]string{preset.Label: preset.Production})
 			time.Sleep(time.Until(server.from.Add(calmAfter)))
 			b.traffic.mu.Lock()

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 )
 
-// guardingRuntime adds the calls of a pauseGuard to the journal.
+// guardingRuntime adds the calls of ResumeIfAbandoned to the journal.
 type guardingRuntime struct{ *fakeRuntime }
 
 func (g guardingRuntime) ResumeIfAbandoned(context.Context, string) (func(), error) {

@@ -18,7 +18,7 @@ import (
 func TestRecordsOfAnOlderDaemon(t *testing.T) {
 	const failed = "unhealthy: 3/3 probes failed, last exit code 7: gone"
 	for name, want := range map[string]struct {
-		phase   phase
+		phase   record.Phase
 		reason  string
 		serving bool
 		ends    bool

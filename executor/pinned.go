@@ -24,7 +24,7 @@ type growth struct {
 // notePinned keeps Record.Pinned up to date. It reads the sockets only after the service has grown, and until clients move.
 func (s *supervisor) notePinned(c *Container, g growth) growth {
 	rec := c.record()
-	a := s.backends.table.Availability(rec.ServiceName, "")
+	a := s.backends.traffic.Availability(rec.ServiceName, "")
 	last := g.serving
 	g.serving = a.Local + a.Remote
 	if !a.Complete || !rec.Phase.Passed() {
@@ -62,7 +62,7 @@ func (s *supervisor) readSockets(ctx context.Context, c *Container) (_ load.Read
 	}
 	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
-	sample, err := s.probes.sampler.Sockets(ctx, rec.RuntimeID())
+	sample, err := s.probes.networks.Sockets(ctx, rec.RuntimeID())
 	if err != nil {
 		s.log.with(rec).Debug("cannot read the sockets of task", "err", err) // it may have just ended
 		return load.Reading{}, false

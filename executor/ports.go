@@ -100,13 +100,13 @@ func (r *run) recordPorts(ctx context.Context, known record.Sockets, closed *con
 
 // servers returns the sockets on which a container's own processes accept clients.
 func (p *probes) servers(ctx context.Context, rec Record, udp bool) ([]sockets.Server, error) {
-	all, err := optional[serverLister](p.networks).Servers(ctx, rec.RuntimeID(), udp)
+	all, err := p.networks.Servers(ctx, rec.RuntimeID(), udp)
 	return slices.DeleteFunc(all, func(s sockets.Server) bool { return s.Addr.Addr() == resolver.Addr }), err
 }
 
 // listening returns the TCP ports on which others can reach a container. Unlike servers, it starts no process on FreeBSD.
 func (p *probes) listening(rec Record) ([]uint16, error) {
-	ports, err := p.sampler.Ports(rec.RuntimeID())
+	ports, err := p.networks.Ports(rec.RuntimeID())
 	if err != nil {
 		return nil, err
 	}

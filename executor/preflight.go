@@ -113,18 +113,14 @@ func (s *supervisor) checkStart(ctx context.Context, c *Container, files []jail.
 		}
 		rec.Mounts[i].Source, releases = source, append(releases, release)
 	}
-	if err := optional[placeChecker](s.networks).CheckPlaces(ctx, rec.Places()); err != nil {
+	if err := s.networks.CheckPlaces(ctx, rec.Places()); err != nil {
 		return err
 	}
 	planned, err := s.plannedSpec(rec, files)
 	if err != nil {
 		return err
 	}
-	checker, known := s.runtime.(specChecker)
-	if !known {
-		return nil // another runtime, such as a simulated one, may not run programs from the root
-	}
-	if err := checker.Check(ctx, planned); err != nil {
+	if err := s.runtime.Check(ctx, planned); err != nil {
 		return err
 	}
 	defect, err := preflight.Check(planned)

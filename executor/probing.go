@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"satld/executor/internal/record"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
 	"satld/internal/model/taskhealth"
@@ -21,13 +22,10 @@ import (
 
 // probes starts and stops the probing of containers, and returns their health.
 type probes struct {
-	prober    Prober
-	judge     reconsiderer
-	maker     probeMaker
+	monitor   *healthcheck.Monitor
+	newProbe  func(healthcheck.Settings, probe.Target) probe.Probe
 	runtime   jail.Runtime
 	networks  Networks
-	sampler   sampler
-	dialer    insideDialer
 	jailFirst bool
 	bg        *background
 	log       logger
@@ -39,8 +37,8 @@ func (c *Container) readyID() string { return c.id + "/ready" }
 // start begins to probe a container's run.
 func (p *probes) start(c *Container, policy healthcheck.Policy, pid int, adopted bool, node *healthNode) {
 	rec := c.record()
-	watch := func(id string, role taskhealth.Role, s healthcheck.Settings, v verdict) healthcheck.Watch {
-		made := p.maker.NewProbe(s, p.target(c, rec, pid))
+	watch := func(id string, role taskhealth.Role, s healthcheck.Settings, v record.Verdict) healthcheck.Watch {
+		made := p.newProbe(s, p.target(c, rec, pid))
 		return healthcheck.Watch{
 			ID: id, TaskID: rec.TaskID, Service: rec.ServiceID, Started: rec.Started, Proof: c.proof(),
 			Adopted: adopted, Proved: adopted && !v.Pending && !v.Waived && s.GatesRunning(), Withdrawn: adopted && v.Reason != "",
@@ -51,9 +49,9 @@ func (p *probes) start(c *Container, policy healthcheck.Policy, pid int, adopted
 	live := watch(c.id, taskhealth.Live, policy.Settings, rec.Live)
 	live.Required, live.Waived, live.FastestPass = c.requirements, rec.Live.Waived, rec.FastestPass
 	live.Current = func() healthcheck.Settings { return c.record().Probing().Settings }
-	p.prober.Watch(live)
+	p.monitor.Watch(live)
 	if policy.Ready != nil {
-		p.prober.Watch(watch(c.readyID(), taskhealth.Ready, policy.Ready.Settings, rec.Ready))
+		p.monitor.Watch(watch(c.readyID(), taskhealth.Ready, policy.Ready.Settings, rec.Ready))
 	}
 	if rec.State == Paused {
 		p.pause(c)
@@ -62,14 +60,14 @@ func (p *probes) start(c *Container, policy healthcheck.Policy, pid int, adopted
 
 // pause suspends the probes of a container.
 func (p *probes) pause(c *Container) {
-	p.prober.Pause(c.id)
-	p.prober.Pause(c.readyID())
+	p.monitor.Pause(c.id)
+	p.monitor.Pause(c.readyID())
 }
 
 // resume undoes pause.
 func (p *probes) resume(c *Container) {
-	p.prober.Resume(c.id)
-	p.prober.Resume(c.readyID())
+	p.monitor.Resume(c.id)
+	p.monitor.Resume(c.readyID())
 }
 
 // countFailing records that a probe has begun or ended a streak of failures.
@@ -108,7 +106,7 @@ func (p *probes) endpoint(c *Container, r Record) probe.Target {
 			if err != nil {
 				return nil, err
 			}
-			return p.dialer.DialInside(ctx, r.RuntimeID(), to)
+			return p.networks.DialInside(ctx, r.RuntimeID(), to)
 		}
 	}
 	return t
@@ -131,7 +129,7 @@ func (p *probes) hostRoot(r Record, pid int) string {
 // keeps the last health.
 func (p *probes) stop(c *Container) {
 	keep := func(id string, last **healthcheck.Health) {
-		if h, ok := p.prober.Get(id); ok {
+		if h, ok := p.monitor.Get(id); ok {
 			h.NextProbe, h.DueSince = time.Time{}, time.Time{}
 			c.mu.Lock()
 			*last = &h
@@ -141,12 +139,12 @@ func (p *probes) stop(c *Container) {
 	keep(c.id, &c.health)
 	keep(c.readyID(), &c.readiness)
 	err := p.bg.bounded(probeStopTimeout, func(ctx context.Context) error {
-		return errors.Join(p.prober.Remove(ctx, c.id), p.prober.Remove(ctx, c.readyID()))
+		return errors.Join(p.monitor.Remove(ctx, c.id), p.monitor.Remove(ctx, c.readyID()))
 	})
 	if err != nil {
 		p.log.with(c.record()).Warn("probe still running", "err", err)
 	}
-	p.dialer.CloseIdle(c.record().RuntimeID())
+	p.networks.CloseIdle(c.record().RuntimeID())
 }
 
 // health returns the current or last health of a container. It returns nil only if there is no
@@ -155,7 +153,7 @@ func (p *probes) health(c *Container) *healthcheck.Health {
 	if c.record().Live.Waived {
 		return nil
 	}
-	if h, ok := p.prober.Get(c.id); ok {
+	if h, ok := p.monitor.Get(c.id); ok {
 		return &h
 	}
 	c.mu.Lock()
@@ -177,7 +175,7 @@ func (p *probes) health(c *Container) *healthcheck.Health {
 
 // readiness returns the current or last health by a readiness probe beside the liveness probe, or nil.
 func (p *probes) readiness(c *Container) *healthcheck.Health {
-	if h, ok := p.prober.Get(c.readyID()); ok {
+	if h, ok := p.monitor.Get(c.readyID()); ok {
 		return &h
 	}
 	c.mu.Lock()

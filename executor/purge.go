@@ -16,9 +16,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"satld/executor/internal/files"
 	"satld/executor/internal/record"
 	"satld/internal/util/loop"
-	"satld/jail"
 )
 
 const (
@@ -35,8 +35,8 @@ var errDying = errors.New("its jail is still dying and holds its root and interf
 // the roots without a container. A container that cannot be removed does not delay the others.
 // The error names it, and its record and root remain for the next Purge.
 // network.Manager.Destroy removes the interfaces of containers without a record.
-func Purge(ctx context.Context, stateDir string, rt jail.Runtime, images Images, networks Networks) error {
-	r := &remover{registry: newRegistry(), jails: optional[jailRuntime](rt), runtime: rt, images: images, networks: networks, records: &recordStore{dir: filepath.Join(stateDir, "executor")}, bg: &background{ctx: ctx}}
+func Purge(ctx context.Context, stateDir string, rt Runtime, images Images, networks Networks) error {
+	r := &remover{registry: newRegistry(), runtime: rt, images: images, networks: networks, records: &recordStore{dir: filepath.Join(stateDir, "executor")}, bg: &background{ctx: ctx}}
 	remaining, listErr := r.purgeable(ctx)
 	var failures map[string]error
 	progress := time.Now()
@@ -107,3 +107,6 @@ func (r *remover) purgeAll(runs map[string]string) map[string]error {
 	_ = work.Wait() // the errors are in failures
 	return failures
 }
+
+// PurgeAPISocket removes what a stopped daemon has created beside its socket for jails.
+func PurgeAPISocket(socket string) error { return files.PurgeAPISocket(socket) }

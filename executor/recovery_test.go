@@ -80,7 +80,7 @@ func TestBehaviourDecidesTheTimeToRecover(t *testing.T) {
 				defer b.close()
 				e := b.node.taskExecutor
 				d.Runtime = e.probes.runtime
-				e.probes.maker, e.probes.runtime = &d, &d
+				e.probes.newProbe, e.probes.runtime = d.NewProbe, &d
 
 				health := everySecond(2)
 				health.Test, health.Interval = []string{"CMD", name, "-U", name}, gogotypes.DurationProto(5*time.Second)

@@ -20,13 +20,11 @@ import (
 	"satld/internal/host/zfs"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
-	"satld/jail"
 )
 
 // remover removes containers, and what their ended runs leave behind.
 type remover struct {
-	runtime      jail.Runtime
-	jails        jailRuntime
+	runtime      Runtime
 	images       Images
 	networks     Networks
 	dns          files.DNS
@@ -153,7 +151,7 @@ func (r *remover) awaitJailGone(log *slog.Logger, id string) {
 	for range loop.Attempts(r.bg.ctx, jailPollMin, jailPollMax) {
 		var left bool
 		err := r.bg.bounded(killTimeout, func(ctx context.Context) (err error) {
-			left, err = r.jails.JailRemains(ctx, id)
+			left, err = r.runtime.JailRemains(ctx, id)
 			return err
 		})
 		switch {
@@ -211,7 +209,7 @@ func (r *remover) endLastRun(ctx context.Context, id string) (bool, error) {
 	if err := r.runtime.Delete(ctx, id); err != nil {
 		return false, err
 	}
-	return r.jails.JailRemains(ctx, id)
+	return r.runtime.JailRemains(ctx, id)
 }
 
 // removalFailed records that a removal failed, and retries it in the background.

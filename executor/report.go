@@ -53,12 +53,11 @@ const (
 // reporter collects reports of failed deploys on this node, and sends them to the leader.
 type reporter struct {
 	dir     string
-	runtime jail.Runtime
+	runtime Runtime
 	leader  Leader // nil: no report is kept
 	probes  *probes
-	space   spaceMeter
-	owners  addressBook
-	cpu     cpuMeter
+	volumes Volumes
+	traffic Traffic
 	bg      *background
 	log     logger
 }

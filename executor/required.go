@@ -42,7 +42,7 @@ type requiredView struct {
 	detection time.Duration // the longest time until one that hangs is withdrawn
 }
 
-func viewRequired(table table, r Record) (v requiredView) {
+func viewRequired(table Traffic, r Record) (v requiredView) {
 	for _, name := range r.Required() {
 		name = swarmspec.InStack(r.Stack, name, table.HasService)
 		switch a := table.Availability(name, ""); {
@@ -63,7 +63,7 @@ func viewRequired(table table, r Record) (v requiredView) {
 // settings of its liveness probe.
 func (s *supervisor) checkRequired(c *Container, live healthcheck.Settings) requiredView {
 	rec, q, now := c.record(), c.requirements(), time.Now()
-	table := s.backends.table
+	table := s.backends.traffic
 	v, outage := viewRequired(table, rec), rec.Outage
 	switch {
 	case v.down != "":

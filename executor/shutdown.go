@@ -151,7 +151,7 @@ func (d *shutdown) member(r Record) stop.Member {
 		}
 	}
 	for _, name := range slices.Concat(r.Required(), swarmspec.ServiceList(r.After)) {
-		m.Needs = append(m.Needs, "service "+strings.ToLower(swarmspec.InStack(r.Stack, name, s.backends.table.HasService)))
+		m.Needs = append(m.Needs, "service "+strings.ToLower(swarmspec.InStack(r.Stack, name, s.backends.traffic.HasService)))
 	}
 	for _, dependency := range depends.Parse(labels[depends.LabelCompose]) {
 		m.Needs = append(m.Needs, project+dependency.Name)
@@ -181,7 +181,7 @@ func (d *shutdown) notePorts(ctx context.Context, r Record, m *stop.Member) {
 	if len(r.Endpoints) == 0 {
 		return // its sockets cannot be told from others
 	}
-	sample, err := d.supervisor.probes.sampler.Sockets(ctx, r.RuntimeID())
+	sample, err := d.supervisor.probes.networks.Sockets(ctx, r.RuntimeID())
 	if err != nil {
 		d.supervisor.log.with(r).Warn("cannot read connections for the order of stops", "err", err)
 		return

@@ -52,7 +52,7 @@ func (rep *reporter) noteStall(c *Container) {
 // probeHangs reports whether any probe of a task hangs.
 func (rep *reporter) probeHangs(c *Container) bool {
 	return slices.ContainsFunc([]string{c.id, c.readyID()}, func(id string) bool {
-		h, ok := rep.probes.prober.Get(id)
+		h, ok := rep.probes.monitor.Get(id)
 		return ok && hangs(h.Evidence)
 	})
 }
@@ -80,7 +80,7 @@ func (rep *reporter) stall(c *Container, rec Record) condition.Stall {
 		if rec.Host {
 			return nil
 		}
-		sample, err := rep.probes.sampler.Sockets(ctx, rec.RuntimeID())
+		sample, err := rep.probes.networks.Sockets(ctx, rec.RuntimeID())
 		if server := awaited(sample.Conns); server != nil {
 			s.Awaits, s.awaited = rep.identify(rec, *server), s.at
 		} else if s.at.Sub(s.awaited) > stallKept {
@@ -131,7 +131,7 @@ func (rep *reporter) identify(rec Record, s condition.Server) *condition.Server 
 		return !a.LAN && (a.Addr.Contains(addr) || a.Addr6.Contains(addr)) && !slices.Contains([]netip.Addr{a.Gateway, a.Gateway6}, addr)
 	}
 	var used bool
-	s.Service, used = rep.owners.ServiceAt(addr)
+	s.Service, used = rep.traffic.ServiceAt(addr)
 	s.Vacant = s.Connecting && !used && slices.ContainsFunc(rep.probes.networks.Attachments(rec.RuntimeID()), near)
 	return &s
 }

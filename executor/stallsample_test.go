@@ -37,8 +37,8 @@ func TestEvidenceOfStall(t *testing.T) {
 		defer b.close()
 		db, cache := netip.MustParseAddrPort("192.0.2.1:5432"), netip.MustParseAddrPort("192.0.2.2:6379")
 		var waits atomic.Bool
-		b.node.taskExecutor.probes.maker = probes
-		b.node.taskExecutor.probes.sampler.(*fakeNetworks).sockets = func() (sockets.Sample, error) {
+		b.node.taskExecutor.probes.newProbe = probes.NewProbe
+		b.nets.sockets = func() (sockets.Sample, error) {
 			conns := []sockets.Conn{{Remote: cache, Idle: time.Hour}, {Remote: cache, Awaiting: true}, {Remote: cache, Inbound: true, Awaiting: true, Idle: time.Hour}}
 			if waits.Load() {
 				conns = append(conns, sockets.Conn{Remote: db, Awaiting: true, Idle: 2 * time.Second})

@@ -23,7 +23,7 @@ import (
 
 // supervisor starts containers, acts on their health, stops them, and records how they ended.
 type supervisor struct {
-	runtime      jail.Runtime
+	runtime      Runtime
 	images       Images
 	networks     Networks
 	leader       Leader // nil: unhealthy tasks are replaced without permission

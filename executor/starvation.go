@@ -49,7 +49,7 @@ func (s *supervisor) watchStarvation() {
 
 // daemonStarvation samples the daemon. If it is starved, its probes time out however fast the tasks are.
 func (s *supervisor) daemonStarvation(last starvation[cpuwait.Threads]) starvation[cpuwait.Threads] {
-	sample, err := s.reports.cpu.OwnCPUWait()
+	sample, err := s.runtime.OwnCPUWait()
 	if err != nil {
 		s.log.Debug("cannot read how long satld waits for a CPU", "err", err)
 		return last
@@ -62,7 +62,7 @@ func (s *supervisor) daemonStarvation(last starvation[cpuwait.Threads]) starvati
 }
 
 func (s *supervisor) taskStarvation(rec Record, last starvation[cpuwait.Sample]) starvation[cpuwait.Sample] {
-	sample, err := s.reports.cpu.CPUWait(rec.RuntimeID())
+	sample, err := s.runtime.CPUWait(rec.RuntimeID())
 	if err != nil {
 		s.log.with(rec).Debug("cannot read how long task waits for a CPU", "err", err) // it may have just ended
 		return last

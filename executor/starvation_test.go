@@ -29,7 +29,7 @@ func TestStarvationIsInTheCondition(t *testing.T) {
 		b, probes := newBench(t, withLeader), new(hanging)
 		queue := &b.rt.runQueue
 		defer b.close()
-		b.node.taskExecutor.probes.maker = probes
+		b.node.taskExecutor.probes.newProbe = probes.NewProbe
 		if err := prepared(t, b, webTask(everySecond(1000))).Start(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -74,7 +74,7 @@ func (r *run) perform(ctx context.Context, a stop.Action, s stop.State) stop.Eve
 		ctx, cancel = context.WithDeadline(ctx, a.Until)
 		defer cancel()
 	}
-	rec, table := r.c.record(), r.backends.table
+	rec, table := r.c.record(), r.backends.traffic
 	log := r.log.with(rec)
 	var unconfirmed error
 	switch a.Do {
@@ -88,7 +88,7 @@ func (r *run) perform(ctx context.Context, a stop.Action, s stop.State) stop.Eve
 	case stop.Confirm:
 		r.backends.publishStage(r.c)
 		if unconfirmed = table.Confirm(ctx); unconfirmed == nil {
-			unconfirmed = r.backends.flushPorts(ctx, rec.ID)
+			unconfirmed = r.backends.traffic.FlushPorts(ctx, rec.ID)
 		}
 	case stop.Look:
 		return r.look(ctx, rec)
@@ -131,7 +131,7 @@ func (r *run) stopTarget(rec Record) stop.Target {
 			return e.Ingress || a.LAN // the clients on a LAN cannot be sent elsewhere
 		}),
 	}
-	if len(target.Networks) > 0 && optional[distinguisher](r.backends.traffic).Distinct(rec.ServiceID) {
+	if len(target.Networks) > 0 && r.backends.traffic.Distinct(rec.ServiceID) {
 		target.CachedFor = dns.MaxTTL
 	}
 	return target
@@ -158,19 +158,19 @@ func (r *run) look(ctx context.Context, rec Record) stop.Sample {
 	}
 	limited, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
-	s, err := r.probes.sampler.Sockets(limited, rec.RuntimeID())
+	s, err := r.probes.networks.Sockets(limited, rec.RuntimeID())
 	switch {
 	case err != nil && ctx.Err() != nil: // the stop has moved on
 		return stop.Sample{}
 	case sockets.Transient(err):
 		r.log.with(rec).Warn("cannot look for clients of task; assuming that it has some", "err", err)
-		return stop.Sample{Missed: true, Served: r.backends.table.Served(rec.ServiceID)}
+		return stop.Sample{Missed: true, Served: r.backends.traffic.Served(rec.ServiceID)}
 	case err != nil:
 		r.log.with(rec).Warn("cannot look for clients of task; not waiting for them", "err", err)
 		return stop.Sample{}
 	}
-	r.backends.table.SetListeners(rec.ID, s.Listeners)
-	return stop.Sample{Sample: s, Served: r.backends.table.Served(rec.ServiceID)}
+	r.backends.traffic.SetListeners(rec.ID, s.Listeners)
+	return stop.Sample{Sample: s, Served: r.backends.traffic.Served(rec.ServiceID)}
 }
 
 // signal sends the stop signal. The end of the process must not interrupt that.

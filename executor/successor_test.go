@@ -30,7 +30,7 @@ func TestTaskServesUntilAllNodesKnowItsSuccessor(t *testing.T) {
 			defer b.close()
 			c := startedTask(t, b, webTask(nil))
 			synctest.Wait()
-			c.(*controller).executor.backends.table = laggingTraffic{b.traffic, lag}
+			c.(*controller).executor.backends.traffic = laggingTraffic{b.traffic, lag}
 			stopped := make(chan error)
 			go func() { stopped <- c.Shutdown(t.Context()) }()
 			time.Sleep(want - time.Millisecond)

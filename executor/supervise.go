@@ -62,7 +62,7 @@ func (s *supervisor) supervise(c *Container, id string, health *healthNode) {
 		r.runWhile(followsAdvisory(rec), &advice, r.watchAdvisory)
 		if facts := health.Facts(); facts != r.facts {
 			r.facts = facts
-			s.probes.judge.Reconsider(c.id)
+			s.probes.monitor.Reconsider(c.id)
 		}
 		r.noteStruggle(rec)
 		r.requestReplacement(rec)

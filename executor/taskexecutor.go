@@ -36,8 +36,6 @@ type taskExecutor struct {
 	runsLinux     atomic.Bool                    // see platforms
 	filterProblem func() string                  // see Config.FilterProblem
 	otherFaults   func(labels map[string]string) // see Config.ReportFaults
-	space         spaceMeter
-	volumeList    volumeLister
 	source        *imageSource
 	operator      *operatorState
 	containers    *containerAPI
@@ -51,10 +49,8 @@ func (e *taskExecutor) Describe(ctx context.Context) (*api.NodeDescription, erro
 	if d.Engine.Labels == nil {
 		d.Engine.Labels = make(map[string]string)
 	}
-	if e.space != nil {
-		if short := diskspace.Encode(e.space.Disks()); short != "" {
-			d.Engine.Labels[diskspace.Label] = short
-		}
+	if short := diskspace.Encode(e.volumes.store.Disks()); short != "" {
+		d.Engine.Labels[diskspace.Label] = short
 	}
 	if since := e.shortage.Describe(time.Now()); since != "" {
 		d.Engine.Labels[oom.Label] = since
@@ -79,11 +75,8 @@ func (e *taskExecutor) Describe(ctx context.Context) (*api.NodeDescription, erro
 
 // failingSnapshots returns the value of volumeapi.FailingLabel.
 func (e *taskExecutor) failingSnapshots() string {
-	if e.volumeList == nil {
-		return ""
-	}
 	var names []string
-	for _, v := range e.volumeList.List() {
+	for _, v := range e.volumes.store.List() {
 		if v.ScheduleError != nil && len(names) < volumeapi.MaxFailing {
 			names = append(names, v.Name)
 		}

@@ -63,7 +63,7 @@ func TestUpdateInterruptsShutdown(t *testing.T) {
 		defer b.close()
 		c := startedTask(t, b, webTask(nil))
 		synctest.Wait()
-		c.(*controller).executor.backends.table = laggingTraffic{b.traffic, time.Hour}
+		c.(*controller).executor.backends.traffic = laggingTraffic{b.traffic, time.Hour}
 		for i, call := range []func(context.Context) error{c.Shutdown, c.Remove} {
 			if err := withTimeout(t.Context(), time.Second, call); err == nil || !b.traffic.serving(taskContainerID("task1")) {
 				t.Errorf("call %d has withdrawn the task: %v", i, err)

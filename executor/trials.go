@@ -29,7 +29,7 @@ func (e *taskExecutor) TryProbes(ctx context.Context, taskID string, spec health
 		return nil, err
 	}
 	newProbe := func(s healthcheck.Settings) probe.Probe {
-		return e.probes.maker.NewProbe(s, e.probes.target(c, rec, pid))
+		return e.probes.newProbe(s, e.probes.target(c, rec, pid))
 	}
 	var trials []healthcheck.Trial
 	for _, s := range policy.All() {

@@ -20,6 +20,7 @@ import (
 	"github.com/moby/sys/symlink"
 
 	"satld/internal/host/zfs"
+	"satld/internal/model/diskspace"
 	"satld/internal/model/events"
 	"satld/internal/model/facts"
 	"satld/internal/model/volumeapi"
@@ -32,6 +33,9 @@ import (
 type Volumes interface {
 	Create(ctx context.Context, spec volume.Spec, user string) (v volume.Volume, created bool, err error)
 	Get(name string) (volume.Volume, error)
+	List() []volume.Volume
+	Disks() []diskspace.Disk
+	Measure(ctx context.Context, name string) diskspace.Disk
 	UpdateLabels(ctx context.Context, name string, remove []string, add map[string]string) (volume.Volume, error)
 	Remove(ctx context.Context, name string) error
 	Snapshot(ctx context.Context, name string, snap volume.Snapshot, freeze volume.Freeze) (volume.Snapshot, error)
@@ -51,7 +55,6 @@ type Volumes interface {
 
 // containerVolumes gives containers their volumes.
 type containerVolumes struct {
-	lister  volumeLister
 	store   Volumes
 	images  Images
 	records *recordStore
@@ -62,7 +65,7 @@ type containerVolumes struct {
 
 // mountsOfAll returns a mount of every volume, for a container that may have any of them.
 func (v *containerVolumes) mountsOfAll() (mounts []MountPoint) {
-	for _, vol := range v.lister.List() {
+	for _, vol := range v.store.List() {
 		var m MountPoint
 		m.Type, m.Name = mount.TypeVolume, vol.Name
 		mounts = append(mounts, m)

@@ -49,7 +49,7 @@ func TestFailingScheduleIsDescribed(t *testing.T) {
 	if _, _, err := store.Create(t.Context(), volume.Spec{Name: "db", Labels: map[string]string{volume.LabelSchedule: "hourly:1"}}, ""); err != nil {
 		t.Fatal(err)
 	}
-	e := &taskExecutor{supervisor: &supervisor{runtime: &fakeRuntime{}}, volumeList: store}
+	e := &taskExecutor{supervisor: &supervisor{runtime: &fakeRuntime{}, registry: newRegistry(), volumes: &containerVolumes{store: store}}}
 	for want, failure := range map[string]error{"db": errors.New("no space"), "": nil} {
 		store.SetScheduleError("db", failure)
 		if d, err := e.Describe(t.Context()); err != nil || d.Engine.Labels[volumeapi.FailingLabel] != want {

@@ -14,7 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/healthcheck"
+	"satld/internal/model/condition"
 	"satld/test/fieldcase"
 )
 
@@ -42,7 +42,7 @@ type restartRow struct {
 // restartEvents are the events that may end a task, or be mistaken for one.
 var restartEvents = map[string]func(s *sim){
 	"fail":   func(s *sim) { s.fail(s.theTask()) },
-	"reboot": func(s *sim) { s.failWith(s.theTask(), healthcheck.MachineRestarted) },
+	"reboot": func(s *sim) { s.failWith(s.theTask(), condition.TextMachineRestarted) },
 	"node-down": func(s *sim) {
 		s.leaveNode(func(n *api.Node) { n.Status.State = api.NodeStatus_DOWN })
 	},

@@ -137,7 +137,8 @@ func (t *Table) Settled() {
 // Nudge makes Run look at Config.Subnets again.
 func (t *Table) Nudge() { loop.Nudge(t.nudge) }
 
-// Put implements Traffic. It does not wait before Settled was called.
+// Put adds or replaces a backend. If that makes it serve, Put waits until the packet filter is written or
+// ctx is done. It does not wait before Settled was called.
 func (t *Table) Put(ctx context.Context, b Backend) error {
 	if err := b.Check(); err != nil {
 		return err
@@ -183,7 +184,8 @@ func (t *Table) Put(ctx context.Context, b Backend) error {
 	return nil
 }
 
-// Withdraw implements Traffic. It does nothing if there is no such backend.
+// Withdraw removes a backend, if there is one, from all pools and names. It waits until the packet filter
+// is written or ctx is done. The change stands and is retried either way.
 func (t *Table) Withdraw(ctx context.Context, containerID string) error {
 	t.mu.Lock()
 	r := t.local[containerID]
@@ -212,7 +214,7 @@ func (t *Table) Withdraw(ctx context.Context, containerID string) error {
 	return nil
 }
 
-// Remove implements Traffic. When it returns, no pool has the container's address,
+// Remove deletes a backend whose process has ended. When it returns, no pool has the container's address,
 // which may then be given to another one. Connections are cut later.
 func (t *Table) Remove(ctx context.Context, containerID string) error {
 	t.mu.Lock()

@@ -154,17 +154,3 @@ type Watcher interface {
 	// Watch calls lost whenever the rules may be gone, until ctx ends. lost does not block.
 	Watch(ctx context.Context, lost func()) error
 }
-
-var _ Traffic = (*Table)(nil)
-
-// Traffic is what the executor needs of a Table.
-type Traffic interface {
-	// Put adds or replaces a backend. If that makes it serve, Put waits until the
-	// packet filter is written or ctx is done.
-	Put(ctx context.Context, b Backend) error
-	// Withdraw removes a backend from all pools and names. It waits until the packet
-	// filter is written or ctx is done. The change stands and is retried either way.
-	Withdraw(ctx context.Context, containerID string) error
-	// Remove deletes a backend whose process has ended; its connections are cut.
-	Remove(ctx context.Context, containerID string) error
-}

@@ -263,7 +263,7 @@ func (d *daemon) openExecutor(ctx context.Context) (err error) {
 	d.exec, err = executor.Open(ctx, executor.Config{
 		StateDir: d.cfg.StateDir, Hostname: d.hostname, Version: version, Labels: map[string]string{swarmspec.PoolLabel: d.host.networks.Pools().Network.String()},
 		JailFirst: platform.OS == "freebsd", Boot: platform.BootID(), JSONLogDir: d.cfg.jsonLogDir(), APISocket: d.cfg.Socket,
-		Runtime: d.host.runtime, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Traffic: d.traffic, Prober: d.monitor,
+		Runtime: d.host.runtime, Images: d.host.images, Networks: d.networks, Volumes: d.volumes, Traffic: d.traffic, Monitor: d.monitor, NewProbe: healthcheck.NewProbe,
 		Resolver: d.names, Leader: leader{&d.cluster}, FilterProblem: d.host.filterProblem, ReportFaults: d.reportFaults, Events: d.events, Logger: d.log,
 	})
 	if err != nil {

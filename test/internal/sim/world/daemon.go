@@ -89,7 +89,7 @@ func (d *daemon) open(ctx context.Context) (err error) {
 	}
 	d.exec, err = executor.Open(ctx, executor.Config{
 		StateDir: dir, Hostname: name, Boot: strconv.Itoa(d.m.boots), Runtime: fakeRuntime{d: d}, Images: fakeImages{d: d}, Networks: networks,
-		Volumes: measuredVolumes{d.volumes, d.m}, Traffic: d.table, Prober: prober{d.monitor, d}, Leader: leader{d}, Events: events, Logger: log,
+		Volumes: measuredVolumes{d.volumes, d.m}, Traffic: d.table, Monitor: d.monitor, NewProbe: d.m.newProbe, Leader: leader{d}, Events: events, Logger: log,
 	})
 	if err != nil {
 		return err

@@ -4,7 +4,9 @@ package world
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,6 +19,7 @@ import (
 	"satld/api"
 	"satld/executor"
 	"satld/image"
+	"satld/internal/host/fstree"
 	"satld/internal/util/loop"
 	"satld/test/internal/schedule"
 )
@@ -75,9 +78,17 @@ func (f fakeImages) Mount(context.Context, string, string) (string, error) {
 		return "", err
 	}
 	root := filepath.Join(f.d.m.w.Dir, "root")
-	return root, os.MkdirAll(root, 0o700)
+	if err := os.MkdirAll(root, 0o700); err != nil {
+		return "", err
+	}
+	// The executor looks for the program before a start, and passes what is in /dev.
+	if err := os.Symlink("/dev/app", filepath.Join(root, "app")); err != nil && !errors.Is(err, fs.ErrExist) {
+		return "", err
+	}
+	return root, nil
 }
 
+func (fakeImages) Layers(string) (fstree.Stack, error)          { return nil, nil }
 func (fakeImages) Unmount(context.Context, string) error        { return nil }
 func (fakeImages) Release(context.Context, string) error        { return nil }
 func (fakeImages) Sweep(context.Context, map[string]bool) error { return nil }

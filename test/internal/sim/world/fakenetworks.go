@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -184,4 +185,12 @@ func (f fakeNetworks) subnets() (all []redirect.Subnet) {
 func (f fakeNetworks) named(id string) traffic.Network {
 	n, _ := f.Get(id)
 	return traffic.Network{ID: id, Name: n.Name, Overlay: n.VNI != 0, Default: id == network.DefaultID}
+}
+
+func (fakeNetworks) CheckPlaces(context.Context, []network.Place) error { return nil }
+func (fakeNetworks) Kept(string, network.Owner) netip.Addr              { return netip.Addr{} }
+func (fakeNetworks) CloseIdle(string)                                   {}
+
+func (fakeNetworks) DialInside(context.Context, string, netip.AddrPort) (net.Conn, error) {
+	return nil, errors.ErrUnsupported // no task is on a LAN
 }

@@ -21,17 +21,12 @@ const (
 	queueTime = 6 * time.Second // for which a probe waits in a swamped process
 )
 
-// prober is the monitor, with probes that ask a process instead of a socket.
-type prober struct {
-	*healthcheck.Monitor
-	d *daemon
-}
-
-func (p prober) NewProbe(s healthcheck.Settings, t probe.Target) probe.Probe {
+// newProbe returns a probe that asks a process instead of a socket.
+func (m *machine) newProbe(s healthcheck.Settings, t probe.Target) probe.Probe {
 	if s.Path == operator.TrialPath {
-		return trialProbe{t.ContainerID, p.d.m}
+		return trialProbe{t.ContainerID, m}
 	}
-	return fakeProbe{t.ContainerID, s.Path, s.Port, p.d.m}
+	return fakeProbe{t.ContainerID, s.Path, s.Port, m}
 }
 
 // fakeProbe has no state, so several attempts may run at once.

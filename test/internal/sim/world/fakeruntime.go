@@ -13,6 +13,8 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
+	"satld/internal/host/cpuwait"
+	"satld/internal/host/oom"
 	"satld/jail"
 	"satld/test/internal/operator"
 	"satld/test/internal/schedule"
@@ -156,3 +158,13 @@ func (fakeRuntime) Usage(context.Context, string) (container.StatsResponse, erro
 func (fakeRuntime) Logs(context.Context, string, jail.LogQuery, func(jail.LogLine) error) error {
 	return nil
 }
+
+func (fakeRuntime) ResumeIfAbandoned(context.Context, string) (func(), error) { return func() {}, nil }
+func (fakeRuntime) MemoryKills([]string) map[string]oom.Kills                 { return nil }
+func (fakeRuntime) FileLimitReached(context.Context, string) uint64           { return 0 }
+func (fakeRuntime) EnforcesLimits() bool                                      { return true }
+func (fakeRuntime) SyslogFails(string) (bool, error)                          { return false, nil }
+func (fakeRuntime) Check(context.Context, jail.Spec) error                    { return nil }
+func (fakeRuntime) JailRemains(context.Context, string) (bool, error)         { return false, nil }
+func (fakeRuntime) CPUWait(string) (cpuwait.Sample, error)                    { return cpuwait.Sample{}, nil }
+func (fakeRuntime) OwnCPUWait() (cpuwait.Threads, error)                      { return cpuwait.Threads{}, nil }
