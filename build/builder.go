@@ -29,14 +29,9 @@ type Images interface {
 	Pull(ctx context.Context, ref, platform string, auth image.Auth, progress image.Progress) (image.Image, error)
 	AddBuilt(config []byte, names []string) (image.Image, error)
 	ClampTimes(ctx context.Context, diffID string, latest time.Time) (clamped string, release func(), err error)
-}
-
-// registryLookup is implemented by Images that can look an image up without pulling it.
-type registryLookup interface {
+	// Digest looks an image up without pulling it.
 	Digest(ctx context.Context, ref string, auth image.Auth) (v1.Descriptor, []v1.Platform, error)
 }
-
-var _ registryLookup = (*image.Store)(nil)
 
 // Networks connects steps: network.Manager.
 type Networks interface {

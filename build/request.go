@@ -64,10 +64,6 @@ func (b *Builder) Build(ctx context.Context, archive io.ReadCloser, o Options, o
 // findCacheSource returns an error unless an image of o.CacheFrom is on this node or in its registry. For
 // Docker's classic builder these images replace the node's cache, so without them every step runs.
 func (b *Builder) findCacheSource(ctx context.Context, o Options) (missing error) {
-	registry, ok := b.cfg.Images.(registryLookup)
-	if !ok {
-		return nil // BuildKit looks for them
-	}
 	for _, ref := range o.CacheFrom {
 		if _, err := b.cfg.Images.Get(ref); err == nil {
 			return nil
@@ -78,7 +74,7 @@ func (b *Builder) findCacheSource(ctx context.Context, o Options) (missing error
 			if o.Auth != nil {
 				login = o.Auth(registryHost(named))
 			}
-			_, _, err = registry.Digest(ctx, ref, login)
+			_, _, err = b.cfg.Images.Digest(ctx, ref, login)
 		}
 		if err == nil {
 			return nil

@@ -258,16 +258,6 @@ func (n *Node) Logs() api.LogsClient { return api.NewLogsClient(n.current.Load()
 // AdvertiseAddr returns the host:port at which other nodes reach this one.
 func (n *Node) AdvertiseAddr() string { return n.current.Load().advertise }
 
-// ManagerStatus returns a node's status as a manager. It is nil if that node or this one is
-// not a manager.
-func (n *Node) ManagerStatus(nodeID string) *api.ManagerStatus {
-	m := n.current.Load()
-	if m.quorum == nil {
-		return nil
-	}
-	return m.quorum.Status(nodeID)
-}
-
 // Managers returns the managers that this node knows, including itself if it is
 // one.
 func (n *Node) Managers() []api.Peer {

@@ -20,6 +20,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"satld/jail/internal/runc"
+	"satld/jail/shim"
 	"satld/test/testutil"
 )
 
@@ -273,7 +274,7 @@ func TestSecondShimInOneDirectory(t *testing.T) {
 	m.cancel() // Close would end the shim of the other Manager
 	m.done.Wait()
 	m.probes.runner.Close()
-	if err := ShimMain(context.Background(), n.shim.argv[2:]); err == nil || !strings.Contains(err.Error(), "another one runs") {
+	if err := shim.Main(context.Background(), n.shim.argv[2:], nil, nil); err == nil || !strings.Contains(err.Error(), "another one runs") {
 		t.Errorf("a second shim: %v", err)
 	}
 }

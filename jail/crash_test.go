@@ -275,7 +275,7 @@ func TestBothKilled(t *testing.T) {
 	n := &node{t: t, state: t.TempDir()}
 	s := n.spec(`trap 'echo bye; exit 3' TERM; echo hi; while :; do sleep 0.05; done`)
 	d := daemon(t, daemonOrder{State: n.state, Spec: s, Start: true})
-	pid, _, err := shim.NewClient(shim.Dir(n.state+"/jail"), 0).Hello(context.Background())
+	pid, _, err := shim.NewClient(shim.Dir(n.state+"/jail"), "", 0).Hello(context.Background())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -34,7 +34,7 @@ func (l *shimLink) findEarlier(ctx context.Context) error {
 		if g == l.generation {
 			continue
 		}
-		e := &earlierShim{Client: shim.NewClientOf(l.dir, g, l.Timeout()), generation: g}
+		e := &earlierShim{Client: shim.NewClient(l.dir, g, l.Timeout()), generation: g}
 		l.earlier[g] = e
 		if !l.dir.Runs(g) {
 			continue

@@ -24,6 +24,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/internal/host/atomicfile"
+	"satld/internal/host/finding"
 	"satld/test/fakefreebsd"
 	"satld/test/fakefreebsd/world"
 	"satld/test/testutil"
@@ -305,7 +306,7 @@ func TestJailLimits(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("rules %q, want %q", got, want)
 	}
-	if w := n.Warnings(); len(w) > 0 {
+	if w := finding.Warnings(n.Findings()...); len(w) > 0 {
 		t.Errorf("warnings: %q", w)
 	}
 	n.remove(s.ID)
@@ -353,7 +354,7 @@ func TestJailLimitsAreNotEnforced(t *testing.T) {
 	s := n.spec(noReaper)
 	s.MemoryBytes = 1 << 20
 	n.start(s)
-	if w := n.Warnings(); len(w) != 1 || !strings.Contains(w[0], "kern.racct.enable=1") {
+	if w := finding.Warnings(n.Findings()...); len(w) != 1 || !strings.Contains(w[0], "kern.racct.enable=1") {
 		t.Errorf("warnings: %q", w)
 	}
 	if _, err := n.Usage(t.Context(), s.ID); !errdefs.IsNotImplemented(err) || !strings.Contains(err.Error(), "kern.racct.enable=1") {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"satld/internal/host/finding"
 	"satld/jail/internal/ocijail"
 	"satld/jail/shim"
 )
@@ -78,8 +79,8 @@ func TestHostJailDies(t *testing.T) { // case jail-1
 // rctl(8) kills a process that exceeds the memory limit, and refuses to start too many.
 func TestHostJailLimits(t *testing.T) {
 	n := newNode(t)
-	if len(n.Warnings()) > 0 {
-		t.Skipf("SKIPPED: %s", n.Warnings()[0])
+	if len(finding.Warnings(n.Findings()...)) > 0 {
+		t.Skipf("SKIPPED: %s", finding.Warnings(n.Findings()...)[0])
 	}
 	s := n.spec("")
 	s.Args = []string{"dd", "if=/dev/zero", "of=/dev/null", "bs=200000000", "count=100"}

@@ -64,9 +64,6 @@ type Manager struct {
 
 var _ Runtime = (*Manager)(nil)
 
-// ShimMain is the `satld shim` command.
-func ShimMain(ctx context.Context, args []string) error { return shim.Main(ctx, args) }
-
 // Open prepares the state directory and connects to the node's shim, which it
 // starts if none runs. If a shim runs but does not answer, Open succeeds and
 // keeps trying in the background. ctx bounds only the call itself.

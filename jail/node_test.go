@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 	case filepath.Base(os.Args[0]) == "setsid":
 		setsidMain(os.Args[1:])
 	case len(os.Args) > 1 && os.Args[1] == "test-shim":
-		if err := ShimMain(context.Background(), os.Args[2:]); err != nil {
+		if err := shim.Main(context.Background(), os.Args[2:], nil, nil); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}

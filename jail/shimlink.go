@@ -41,7 +41,7 @@ type shimLink struct {
 func newShimLink(cfg Config, dir shim.Dir, changes *notifier) *shimLink {
 	g := *cfg.generation
 	return &shimLink{
-		Client: shim.NewClientOf(dir, g, cfg.ShimTimeout), generation: g, earlier: make(map[shim.Generation]*earlierShim),
+		Client: shim.NewClient(dir, g, cfg.ShimTimeout), generation: g, earlier: make(map[shim.Generation]*earlierShim),
 		dir: dir, argv: append(cfg.shimCommand(), "--state-dir", string(dir), shim.GenerationFlag, string(g)),
 		changes: changes, log: cfg.Logger,
 	}

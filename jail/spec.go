@@ -43,19 +43,11 @@ type (
 	DeviceRate = resources.DeviceRate
 )
 
-// DefaultTermSize is the size that a terminal gets if its own is unknown.
-var DefaultTermSize = *oci.DefaultTermSize
-
 // MaskedPaths and ReadonlyPaths are the defaults of a container, the same as Docker's.
 var (
-	MaskedPaths   = *runc.MaskedPaths
-	ReadonlyPaths = *runc.ReadonlyPaths
+	MaskedPaths   = runc.MaskedPaths
+	ReadonlyPaths = runc.ReadonlyPaths
 )
-
-// Programs may assign to these variables, so the runtimes read them through pointers.
-func init() {
-	oci.DefaultTermSize, runc.MaskedPaths, runc.ReadonlyPaths = &DefaultTermSize, &MaskedPaths, &ReadonlyPaths
-}
 
 // CheckParams returns an error unless the labels satl.jail.* can be set to params, whose keys lack the prefix.
 func CheckParams(params map[string]string) error { return ocijail.CheckParams(params) }

@@ -111,6 +111,3 @@ func Check(ctx context.Context, path string) []finding.Finding {
 
 // Findings returns the results of Check. It runs no program.
 func (m *Manager) Findings() []finding.Finding { return m.host.Findings() }
-
-// Warnings returns the Findings that are warnings or worse.
-func (m *Manager) Warnings() []string { return finding.Warnings(m.Findings()...) }

@@ -182,7 +182,7 @@ func TestShimUpgrade(t *testing.T) {
 	n.awaitShimEnd(second)
 	n.open()
 	eventually(t, "the plain socket leads to the current shim", func() bool {
-		now, _, err := shim.NewClient(n.dir.Dir, 0).Hello(ctx)
+		now, _, err := shim.NewClient(n.dir.Dir, "", 0).Hello(ctx)
 		return err == nil && now == third
 	})
 	n.finishEchoing(newest.ID)

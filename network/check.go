@@ -138,12 +138,6 @@ func nameTaken(bridge string) string {
 	return "interface " + bridge + " exists and does not belong to this state directory: choose another name with --network-name"
 }
 
-// Warnings describes settings of the host that keep containers from reaching others or from being reached.
-func (m *Manager) Warnings(ctx context.Context) []string {
-	all := m.List()
-	return finding.Warnings(append(m.links.findings(ctx, Bridged(all), true), parentFindings(ctx, m.links, all)...)...)
-}
-
 // forwarding returns the finding for a sysctl that makes the host forward, given the result of reading it.
 func forwarding(what, oid, value string, err error, fix string) finding.Finding {
 	switch {

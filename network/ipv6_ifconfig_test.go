@@ -69,7 +69,7 @@ func TestIfconfigHostWithIPv6(t *testing.T) {
 		if _, err := m.Ensure(t.Context(), Network{ID: id, Subnet6: LocalSubnet(id), Internal: i == 0}); err != nil {
 			t.Fatal(err)
 		}
-		if w := strings.Join(m.Warnings(t.Context()), "\n"); strings.Count(w, "net.inet6.ip6.forwarding=0") != i {
+		if w := strings.Join(warningsOf(t, m), "\n"); strings.Count(w, "net.inet6.ip6.forwarding=0") != i {
 			t.Errorf("warnings with the %s network: %s", id, w)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"satld/internal/host/finding"
 	"satld/test/fakefreebsd/toolkernel"
 )
 
@@ -276,14 +277,19 @@ func TestForeignInterfacesAreRefused(t *testing.T) {
 	}
 }
 
+// warningsOf returns what a running daemon warns of.
+func warningsOf(t *testing.T, m *Manager) []string {
+	return finding.Warnings(m.Check(t.Context(), Config{Name: DefaultName}).Findings...)
+}
+
 func TestForwardingWarning(t *testing.T) {
 	b := newBSD()
 	m := mustBSD(t, b, t.TempDir())
-	if w := m.Warnings(t.Context()); len(w) > 0 {
+	if w := warningsOf(t, m); len(w) > 0 {
 		t.Errorf("unexpected warnings %v", w)
 	}
 	b.forwarding = false
-	if w := m.Warnings(t.Context()); len(w) != 1 || !strings.Contains(w[0], "sysrc gateway_enable=YES") {
+	if w := warningsOf(t, m); len(w) != 1 || !strings.Contains(w[0], "sysrc gateway_enable=YES") {
 		t.Errorf("forwarding is off: got warnings %v", w)
 	}
 	for _, c := range b.calls {

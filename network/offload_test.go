@@ -37,11 +37,11 @@ func TestOffloadWarnings(t *testing.T) {
 	m := mustBSD(t, b, t.TempDir())
 	b.link("", "lo0").options = "RXCSUM,TXCSUM"
 	b.link("", "vtnet0").options = "TXCSUM,VLAN_MTU,LINKSTATE"
-	if w := m.Warnings(t.Context()); len(w) > 0 {
+	if w := warningsOf(t, m); len(w) > 0 {
 		t.Errorf("unexpected warnings %q", w)
 	}
 	b.link("", "vtnet0").options = "RXCSUM,TXCSUM,VLAN_MTU,TSO4,LRO"
-	if w := m.Warnings(t.Context()); len(w) != 1 || !strings.Contains(w[0], "ifconfig vtnet0 -rxcsum") || !strings.Contains(w[0], "hw.vtnet.csum_disable=1") {
+	if w := warningsOf(t, m); len(w) != 1 || !strings.Contains(w[0], "ifconfig vtnet0 -rxcsum") || !strings.Contains(w[0], "hw.vtnet.csum_disable=1") {
 		t.Errorf("warnings %q", w)
 	}
 }

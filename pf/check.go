@@ -124,11 +124,6 @@ func (r *Redirector) checkTasks(ctx context.Context, rules string, subnets []net
 	return nil
 }
 
-// Warnings returns the results of Check that are warnings or worse.
-func (r *Redirector) Warnings(ctx context.Context, _ []string) []string {
-	return finding.Warnings(Check(ctx, r.cfg, nil)...)
-}
-
 // blocksTasks reports whether the output of `pfctl -s rules` blocks all incoming packets, and no rule that wins over that
 // is meant for the tasks: one for all packets, for our interfaces, or for a source in the subnets.
 func (r *Redirector) blocksTasks(ctx context.Context, rules string, subnets []netip.Prefix) (blocked bool) {

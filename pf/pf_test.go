@@ -17,6 +17,7 @@ import (
 	"pgregory.net/rapid"
 
 	"satld/internal/host/command"
+	"satld/internal/host/finding"
 	"satld/traffic/redirect"
 )
 
@@ -173,7 +174,7 @@ func TestOnlyOurAnchorsAreWritten(t *testing.T) {
 	}
 	must(t, r.Cut(t.Context(), []redirect.Flow{{Key: redirect.Key{Proto: "udp", Published: 8080}}}))
 	must(t, r.Clear(t.Context()))
-	r.Warnings(t.Context(), nil)
+	Check(t.Context(), r.cfg, nil)
 	reads := []string{"pfctl -s nat", "pfctl -s rules", "pfctl -s info", "pfctl -s Interfaces -v", "pfctl -ss -vv", "sysctl -n net.pf.filter_local"}
 	for _, c := range m.calls {
 		if !slices.Contains(reads, c) && !strings.HasPrefix(c, "pfctl -a satl/rdr_b ") && !strings.HasPrefix(c, "pfctl -a satl/nat_b ") {
@@ -302,7 +303,7 @@ func TestAuditAdaptsToHost(t *testing.T) {
 	if text := m.anchors["satl/nat"].text; !strings.Contains(text, "nat on wg0 inet from 10.88.0.0/20 to any -> (wg0:0)") {
 		t.Errorf("nat rules: got %s", text)
 	}
-	if w := r.Warnings(t.Context(), nil); len(w) > 0 {
+	if w := finding.Warnings(Check(t.Context(), r.cfg, nil)...); len(w) > 0 {
 		t.Errorf("warnings: got %v", w)
 	}
 	m.rules, m.off = "", true
@@ -315,7 +316,7 @@ func TestAuditAdaptsToHost(t *testing.T) {
 	if n := strings.Count(out.String(), "level=ERROR"); n != 1 {
 		t.Errorf("logged %d times: %s", n, out.String())
 	}
-	if w := strings.Join(r.Warnings(t.Context(), nil), "; "); !strings.Contains(w, "pf is disabled") || !strings.Contains(w, `anchor "satl/*" missing`) {
+	if w := strings.Join(finding.Warnings(Check(t.Context(), r.cfg, nil)...), "; "); !strings.Contains(w, "pf is disabled") || !strings.Contains(w, `anchor "satl/*" missing`) {
 		t.Errorf("warnings: got %s", w)
 	}
 	if got := r.Problem(); !strings.Contains(got, "pf is disabled") {
@@ -395,7 +396,7 @@ func TestCheckOnly(t *testing.T) {
 	if len(m.anchors) > 0 || !slices.Contains(m.calls, "pfctl -a satl/rdr -nf -") {
 		t.Errorf("anchors %v after calls %v, want none loaded", m.anchors, m.calls)
 	}
-	if w := strings.Join(r.Warnings(t.Context(), nil), "; "); !strings.Contains(w, "only checked") || !strings.Contains(w, "nat-anchor") {
+	if w := strings.Join(finding.Warnings(Check(t.Context(), r.cfg, nil)...), "; "); !strings.Contains(w, "only checked") || !strings.Contains(w, "nat-anchor") {
 		t.Errorf("warnings: got %s", w)
 	}
 	r.cfg.Group = "BAD" // what pfctl refuses is an error

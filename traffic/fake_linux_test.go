@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"satld/internal/host/command"
+	"satld/internal/host/finding"
 	"satld/pf"
 	"satld/test/fakefreebsd"
 	"satld/test/fakefreebsd/world"
@@ -33,6 +34,12 @@ const (
 )
 
 func client(n int) string { return fmt.Sprintf("203.0.113.7:%d", 40000+n) }
+
+var fakeConfig = pf.Config{
+	Group: "satl01234567g", Run: command.Run,
+	Uplinks: func(context.Context) ([]string, error) { return []string{"vtnet0"}, nil },
+	Addrs:   func() ([]netip.Addr, error) { return []netip.Addr{netip.MustParseAddr(fakeHost), addr(1)}, nil },
+}
 
 type fakeNode struct {
 	*Table
@@ -58,11 +65,7 @@ func newFakeNode(t *testing.T) *fakeNode {
 // start starts a new daemon on the host.
 func (n *fakeNode) start() {
 	n.t.Helper()
-	filter, err := pf.New(n.t.Context(), pf.Config{
-		Group: "satl01234567g", Run: command.Run,
-		Uplinks: func(context.Context) ([]string, error) { return []string{"vtnet0"}, nil },
-		Addrs:   func() ([]netip.Addr, error) { return []netip.Addr{netip.MustParseAddr(fakeHost), addr(1)}, nil },
-	})
+	filter, err := pf.New(n.t.Context(), fakeConfig)
 	must(n.t, err)
 	subnet := redirect.Subnet{Bridge: "satl0", Prefix: netip.MustParsePrefix("10.88.0.0/20")}
 	n.filter = filter
@@ -337,12 +340,12 @@ func TestFakeFlushIsRepaired(t *testing.T) {
 	}
 	n.MainRuleset("pass all\n")
 	n.steps(auditEvery)
-	if w := n.filter.Warnings(t.Context(), nil); len(w) != 1 || !strings.Contains(w[0], "add these lines to /etc/pf.conf") {
+	if w := finding.Warnings(pf.Check(t.Context(), fakeConfig, nil)...); len(w) != 1 || !strings.Contains(w[0], "add these lines to /etc/pf.conf") {
 		t.Errorf("%v", w)
 	}
 	n.MainRuleset(fakefreebsd.MainRuleset)
 	n.steps(auditEvery)
-	if w := n.filter.Warnings(t.Context(), nil); len(w) > 0 {
+	if w := finding.Warnings(pf.Check(t.Context(), fakeConfig, nil)...); len(w) > 0 {
 		t.Errorf("%v", w)
 	}
 }

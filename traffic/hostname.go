@@ -14,7 +14,7 @@ type Hostname struct {
 	External bool `json:",omitzero"`
 }
 
-// LookupExternal implements dns.Fallback. It resolves the host names that Lookup leaves to other servers.
+// LookupExternal implements dns.Names. It resolves the host names that Lookup leaves to other servers.
 func (t *Table) LookupExternal(asker netip.Addr, name string) (addrs []netip.Addr, known bool) {
 	return t.lookup(query{asker: t.askerAt(asker), scope: t.scopeOf(asker), name: name, external: true})
 }

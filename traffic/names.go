@@ -63,7 +63,7 @@ func (t *Table) Await(ctx context.Context, asker netip.Addr, name string) (settl
 	return !ofService || loop.Wait(ctx, t.namesComplete, -1)
 }
 
-// Search implements dns.Searcher.
+// Search implements dns.Names.
 func (t *Table) Search(asker netip.Addr) []string {
 	for _, r := range t.at(asker) {
 		if !r.Remote && r.choice.Alive() && r.has(asker) { // only local ones ask, and have a search list

@@ -22,11 +22,6 @@ type limited struct {
 	Network string `json:",omitempty"`
 }
 
-// EncodeLimits returns the cgroup parent of steps with these limits.
-func EncodeLimits(parent string, l resources.Limits) (string, error) {
-	return limited{Parent: parent, Limits: l}.encode()
-}
-
 func (l limited) encode() (string, error) {
 	if reflect.ValueOf(l.Limits).IsZero() && l.Network == "" {
 		return l.Parent, nil
@@ -35,7 +30,7 @@ func (l limited) encode() (string, error) {
 	return limitsPrefix + string(data), err
 }
 
-// DecodeLimits returns what EncodeLimits got.
+// DecodeLimits returns the real cgroup parent and the limits in a step's cgroup parent.
 func DecodeLimits(parent string) (string, resources.Limits, error) {
 	l, err := decode(parent)
 	return l.Parent, l.Limits, err

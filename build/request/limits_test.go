@@ -11,7 +11,7 @@ import (
 
 func TestLimits(t *testing.T) {
 	for _, want := range []limited{{}, {Parent: "/a"}, {Parent: "/a", Limits: resources.Limits{MemoryBytes: 5, CPUs: "0-1"}}, {Limits: resources.Limits{CPUShares: 2}}} {
-		encoded, err := EncodeLimits(want.Parent, want.Limits)
+		encoded, err := want.encode()
 		if err != nil {
 			t.Fatal(err)
 		}

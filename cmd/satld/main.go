@@ -82,7 +82,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		protect()
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 		defer stop()
-		return exitStatus(shim.MainWithPorts(ctx, args[1:], new(resolver.Standby), new(forward.Guest)), stderr)
+		return exitStatus(shim.Main(ctx, args[1:], new(resolver.Standby), new(forward.Guest)), stderr)
 	case dnssockets.JailCommand: // started by the daemon, not by users
 		protect()
 		return exitStatus(resolver.JailMain(args[1:]), stderr)

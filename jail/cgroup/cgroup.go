@@ -68,15 +68,6 @@ func mounts() (hierarchies, error) {
 // unified is the only path where runc looks for cgroup v2.
 const unified = "/sys/fs/cgroup"
 
-// Missing returns why the runtime cannot create cgroups, and therefore no containers, and what
-// to do about it. It returns "" if the runtime can.
-func Missing() string {
-	if f := Check(); f.Severity == finding.Failure || f.Severity == finding.Unchecked {
-		return f.String()
-	}
-	return ""
-}
-
 const topic finding.Topic = "cgroups"
 
 // Check returns whether the runtime can create cgroups, and whether the kernel enforces the common limits.

@@ -23,12 +23,9 @@ type Client struct {
 	availability availability
 }
 
-// NewClient returns a client. The shim counts as not responding if it does not answer Hello
-// within timeout; 0 means DefaultTimeout.
-func NewClient(dir Dir, timeout time.Duration) *Client { return NewClientOf(dir, "", timeout) }
-
-// NewClientOf is like NewClient, for the shim of one generation.
-func NewClientOf(dir Dir, g Generation, timeout time.Duration) *Client {
+// NewClient returns a client for the shim of one generation. The shim counts as not responding if it does not
+// answer Hello within timeout; 0 means DefaultTimeout.
+func NewClient(dir Dir, g Generation, timeout time.Duration) *Client {
 	c := &Client{dir: dir, generation: g, timeout: cmp.Or(timeout, DefaultTimeout)}
 	c.availability.init()
 	return c

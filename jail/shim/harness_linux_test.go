@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 			os.Exit(1)
 		}()
 		ctx, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
-		if err := Main(ctx, os.Args[2:]); err != nil {
+		if err := Main(ctx, os.Args[2:], nil, nil); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
@@ -89,7 +89,7 @@ func newHost(t *testing.T) *host {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testutil.Scaled(2*patience))
 	h := &host{t: t, ctx: ctx, dir: Dir(t.TempDir())}
-	h.Client = NewClient(h.dir, patience)
+	h.Client = NewClient(h.dir, "", patience)
 	h.startShim()
 	t.Cleanup(func() {
 		defer cancel()

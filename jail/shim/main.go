@@ -32,17 +32,10 @@ const (
 	SetFlag    = "--set"
 )
 
-// Main implements `satld shim --state-dir DIR`. It returns when the shim has ended.
-func Main(ctx context.Context, args []string) error { return MainWith(ctx, args, nil) }
-
-// MainWith is Main for a shim with a guest.
-func MainWith(ctx context.Context, args []string, guest Guest) error {
-	return MainWithPorts(ctx, args, guest, nil)
-}
-
-// MainWithPorts is MainWith for a shim with a second guest, which forwards published ports. While that one
-// is busy, the shim stays when a daemon asks it to end, but not when ctx ends.
-func MainWithPorts(ctx context.Context, args []string, guest, ports Guest) error {
+// Main implements `satld shim --state-dir DIR`. It returns when the shim has ended. Either guest may be nil.
+// The second one forwards published ports. While it is busy, the shim stays when a daemon asks it to end,
+// but not when ctx ends.
+func Main(ctx context.Context, args []string, guest, ports Guest) error {
 	fs := flag.NewFlagSet("shim", flag.ContinueOnError)
 	dir := fs.String("state-dir", "", "state directory of the containers")
 	generation := fs.String(strings.TrimPrefix(GenerationFlag, "--"), "", "name that distinguishes this shim from others in the state directory")

@@ -89,7 +89,7 @@ func TestWatch(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	h.create("c", "")
-	h.Client = NewClient(h.dir, 50*time.Millisecond) // on a busy machine, create would not be patient enough
+	h.Client = NewClient(h.dir, "", 50*time.Millisecond) // on a busy machine, create would not be patient enough
 	changes := make(chan error, 100)
 	go h.Watch(h.ctx, func(why error) { changes <- why })
 	// On a busy machine a running shim may seem silent for a moment.

@@ -44,7 +44,9 @@ func (l *late) Await(ctx context.Context, _ netip.Addr, _ string) bool {
 	return l.settles
 }
 
-func (*late) Reverse(_, _ netip.Addr) (string, bool) { return "", false }
+func (*late) LookupExternal(netip.Addr, string) ([]netip.Addr, bool) { return nil, false }
+func (*late) Search(netip.Addr) []string                             { return nil }
+func (*late) Reverse(_, _ netip.Addr) (string, bool)                 { return "", false }
 
 // Before a starting node has heard of all services, neither it nor the host's resolver answers
 // that a name does not exist.

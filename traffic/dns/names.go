@@ -29,16 +29,8 @@ type Names interface {
 	// Reverse returns the name of the container with the address, in the form
 	// CONTAINER.NETWORK as in Docker.
 	Reverse(asker, addr netip.Addr) (name string, known bool)
-}
-
-// Searcher is implemented by Names that know the search domains of their clients.
-type Searcher interface {
+	// LookupExternal is like Lookup, for a name that must not hide that of another server, and that none has resolved.
+	LookupExternal(asker netip.Addr, name string) (addrs []netip.Addr, known bool)
 	// Search returns the asker's own search list, or nil if it has the host's.
 	Search(asker netip.Addr) []string
-}
-
-// Fallback is implemented by Names that have names which must not hide those of other servers.
-type Fallback interface {
-	// LookupExternal is like Names.Lookup, for a name that no other server has resolved.
-	LookupExternal(asker netip.Addr, name string) (addrs []netip.Addr, known bool)
 }

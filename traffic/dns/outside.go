@@ -9,15 +9,14 @@ import (
 	"github.com/miekg/dns"
 )
 
-// fallBack answers a query with a name of a Fallback, unless the reply of other servers knows
+// fallBack answers a query with Names.LookupExternal, unless the reply of other servers knows
 // the name. It returns nil if that reply stands.
 func (s *Server) fallBack(r, reply *dns.Msg, asker netip.Addr) *dns.Msg {
-	names, ok := s.names.(Fallback)
-	if !ok || reply.Rcode == dns.RcodeSuccess {
+	if reply.Rcode == dns.RcodeSuccess {
 		return nil
 	}
 	q := r.Question[0]
-	addrs, known := names.LookupExternal(asker, strings.ToLower(strings.TrimSuffix(q.Name, ".")))
+	addrs, known := s.names.LookupExternal(asker, strings.ToLower(strings.TrimSuffix(q.Name, ".")))
 	if !known {
 		return nil
 	}

@@ -14,13 +14,11 @@ import (
 )
 
 // searchList returns the domains in which an asker looks for the answer to a question.
-func (s *Server) searchList(q dns.Question, asker netip.Addr) (search []string) {
+func (s *Server) searchList(q dns.Question, asker netip.Addr) []string {
 	if q.Qtype != dns.TypeA && q.Qtype != dns.TypeAAAA {
 		return nil
 	}
-	if names, ok := s.names.(Searcher); ok {
-		search = names.Search(asker)
-	}
+	search := s.names.Search(asker)
 	if len(search) == 0 && s.upstream.fixed == nil {
 		search = s.upstream.current(time.Now()).Search
 	}

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"satld/internal/host/command"
+	"satld/internal/host/finding"
+	"satld/internal/host/firewall"
 	"satld/test/nettest"
 	"satld/traffic/redirect"
 )
@@ -138,12 +141,19 @@ func stripHandles(s string) string {
 func TestForwardDropIsReported(t *testing.T) {
 	l := newLab(t)
 	l.apply(t)
-	if w := l.r.Warnings(t.Context(), []string{"nf0"}); len(w) > 0 {
+	warnings := func(bridges ...string) []string {
+		needs := firewall.Needs{Bridges: bridges}
+		for _, s := range l.rules().Subnets {
+			needs.Subnets = append(needs.Subnets, s.Prefix)
+		}
+		return finding.Warnings(append(firewall.Check(t.Context(), command.Run, needs), l.r.Finding())...)
+	}
+	if w := warnings("nf0"); len(w) > 0 {
 		t.Errorf("on a clean host: %v", w)
 	}
 	nft(t, "table ip filter {\n chain DOCKER-USER {\n }\n chain FORWARD { type filter hook forward priority 0; policy drop;\n jump DOCKER-USER\n }\n}\n")
 	t.Cleanup(func() { nft(t, "delete table ip filter\n") })
-	w := l.r.Warnings(t.Context(), []string{"nf0", "nf1"})
+	w := warnings("nf0", "nf1")
 	if len(w) != 1 || !strings.Contains(w[0], "for b in nf0 nf1; do iptables -I DOCKER-USER -i $b -j ACCEPT") {
 		t.Errorf("%v", w)
 	}
@@ -151,7 +161,7 @@ func TestForwardDropIsReported(t *testing.T) {
 		t.Errorf("the reported rule does not drop: %q", got)
 	}
 	nft(t, "add rule ip filter DOCKER-USER iifname \"nf0\" counter accept\nadd rule ip filter DOCKER-USER oifname \"nf0\" counter accept\n")
-	if w := l.r.Warnings(t.Context(), []string{"nf0"}); len(w) > 0 {
+	if w := warnings("nf0"); len(w) > 0 {
 		t.Errorf("after the operator let it pass: %v", w)
 	}
 	if got, err := l.b.Ask("tcp4", "192.0.2.9:80"); got != "r" {

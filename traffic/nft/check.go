@@ -12,7 +12,6 @@ import (
 
 	"satld/internal/host/command"
 	"satld/internal/host/finding"
-	"satld/internal/host/firewall"
 	"satld/internal/host/platform"
 	"satld/traffic/redirect"
 )
@@ -72,18 +71,4 @@ func try(ctx context.Context, f family) error {
 		failed.Stderr, _, _ = strings.Cut(failed.Stderr, "\n") // the rest quotes rules
 	}
 	return err
-}
-
-// Warnings returns the Finding if it is a warning, and what other firewalls drop on the bridges.
-func (r *Redirector) Warnings(ctx context.Context, bridges []string) []string {
-	needs := firewall.Needs{Bridges: bridges}
-	r.mu.Lock()
-	for _, s := range r.subnets() {
-		needs.Subnets = append(needs.Subnets, s.Prefix)
-	}
-	r.mu.Unlock()
-	if len(bridges) == 0 {
-		return finding.Warnings(r.Finding())
-	}
-	return finding.Warnings(append(firewall.Check(ctx, r.run, needs), r.Finding())...)
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"satld/internal/host/finding"
 	"satld/internal/host/platform"
 	"satld/test/nettest"
 	"satld/traffic/redirect"
@@ -170,7 +171,7 @@ func TestKernelWithoutIPv6Rules(t *testing.T) {
 	r, err := New(Config{Table: "satl_t", Logger: slog.New(slog.DiscardHandler)})
 	nettest.Must(t, err)
 	nettest.Must(t, r.Apply(t.Context(), redirect.Rules{Pools: []redirect.Pool{pool6("tcp")}}))
-	if w := r.Warnings(t.Context(), nil); len(w) != 1 || !strings.Contains(w[0], "IPv6") {
+	if w := finding.Warnings(r.Finding()); len(w) != 1 || !strings.Contains(w[0], "IPv6") {
 		t.Errorf("warnings %q", w)
 	}
 }

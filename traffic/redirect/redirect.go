@@ -275,20 +275,6 @@ func (r Rules) Equal(o Rules) bool {
 	return sameNetworks && r.Virtual.Equal(o.Virtual) && slices.EqualFunc(r.Pools, o.Pools, Pool.Equal)
 }
 
-// SpecificFirst returns the pools for one host address before those for every address,
-// over which they have precedence.
-func (r Rules) SpecificFirst() []Pool {
-	specific, others := []Pool(nil), []Pool(nil)
-	for _, p := range r.Pools {
-		if p.Key().AnyHost() {
-			others = append(others, p)
-		} else {
-			specific = append(specific, p)
-		}
-	}
-	return append(specific, others...)
-}
-
 // Serves reports whether any pool has an endpoint at the address.
 func (r Rules) Serves(a netip.Addr) bool {
 	return slices.ContainsFunc(r.Virtual.Pools, func(p VirtualPool) bool { return has(p.Endpoints, a) }) || slices.ContainsFunc(r.Pools, func(p Pool) bool {

@@ -48,7 +48,7 @@ func (n *names) Lookup(asker netip.Addr, name string) ([]netip.Addr, bool) {
 	return n.current().Lookup(asker, name)
 }
 
-// LookupExternal implements dns.Fallback.
+// LookupExternal implements dns.Names.
 func (n *names) LookupExternal(asker netip.Addr, name string) ([]netip.Addr, bool) {
 	return n.current().LookupExternal(asker, name)
 }

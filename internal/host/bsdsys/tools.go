@@ -16,7 +16,7 @@ import (
 	"satld/internal/host/command"
 )
 
-// Tools implements Filter with pfctl(8) and sysctl(8), for programs that give package pf a runner of their own.
+// Tools implements Filter with pfctl(8) and sysctl(8), for tests that give package pf a runner of their own.
 // It does not know the limits, and sends no packets.
 type Tools struct{ Run command.Runner }
 

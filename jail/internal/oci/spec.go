@@ -81,12 +81,12 @@ type Spec struct {
 type TermSize struct{ Rows, Columns uint16 }
 
 // DefaultTermSize replaces an unknown size. With 0x0, programs draw nothing or fail.
-var DefaultTermSize = &TermSize{Rows: 24, Columns: 80}
+var DefaultTermSize = TermSize{Rows: 24, Columns: 80}
 
 // SizeOrDefault returns s, or DefaultTermSize if s is unknown.
 func SizeOrDefault(s TermSize) TermSize {
 	if s.Rows == 0 || s.Columns == 0 {
-		return *DefaultTermSize
+		return DefaultTermSize
 	}
 	return s
 }
@@ -156,9 +156,6 @@ type Namespace struct {
 	Of   string // ID of the running container to which it belongs
 	path string // resolved from Of
 }
-
-// Shared reports whether others use the namespace too.
-func (n Namespace) Shared() bool { return n.Host || n.Of != "" }
 
 // NamespacePath returns the file of a namespace that another container has, after ResolveSharing.
 func NamespacePath(n Namespace) string { return n.path }

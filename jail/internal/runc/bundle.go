@@ -110,10 +110,10 @@ func (r runc) Config(spec oci.Spec, who oci.Identity) (*specs.Spec, error) {
 	if !spec.Privileged {
 		c.Linux.MaskedPaths, c.Linux.ReadonlyPaths = spec.MaskedPaths, spec.ReadonlyPaths
 		if spec.MaskedPaths == nil {
-			c.Linux.MaskedPaths = append(slices.Clone(*MaskedPaths), r.host.masked...)
+			c.Linux.MaskedPaths = append(slices.Clone(MaskedPaths), r.host.masked...)
 		}
 		if spec.ReadonlyPaths == nil {
-			c.Linux.ReadonlyPaths = *ReadonlyPaths
+			c.Linux.ReadonlyPaths = ReadonlyPaths
 		}
 	}
 	c.Linux.Seccomp, err = r.seccomp(spec, c)
@@ -195,12 +195,12 @@ func rlimitNumber(name string) (int, bool) {
 
 // MaskedPaths and ReadonlyPaths are the defaults of a container, the same as Docker's.
 var (
-	MaskedPaths = &[]string{
+	MaskedPaths = []string{
 		"/proc/asound", "/proc/acpi", "/proc/interrupts", "/proc/kcore", "/proc/keys", "/proc/latency_stats",
 		"/proc/timer_list", "/proc/timer_stats", "/proc/sched_debug", "/proc/scsi", "/sys/firmware",
 		"/sys/devices/virtual/powercap",
 	}
-	ReadonlyPaths = &[]string{"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"}
+	ReadonlyPaths = []string{"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"}
 )
 
 // deviceRules are the same as Docker's. They allow null, zero, full, random, urandom, tty,

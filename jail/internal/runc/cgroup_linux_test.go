@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"satld/internal/host/finding"
 	"satld/jail/cgroup"
 	"satld/test/testutil"
 )
@@ -16,7 +17,7 @@ import (
 // The parents of containers' cgroups stay while any daemon creates a container, because
 // the runtime creates them first and the container's own cgroups later.
 func TestParentsStayForACreate(t *testing.T) {
-	if !testutil.Privileged() || cgroup.Missing() != "" {
+	if f := cgroup.Check(); !testutil.Privileged() || f.Severity == finding.Failure || f.Severity == finding.Unchecked {
 		t.Skip("SKIPPED: needs root and cgroups")
 	}
 	parent := "/satl-test" + strconv.Itoa(os.Getpid())
