@@ -23,7 +23,6 @@ import (
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/peertraffic"
 	"satld/internal/model/datapath"
-	"satld/internal/model/fixedaddr"
 	"satld/internal/model/nodefault"
 	"satld/internal/model/nodeid"
 	"satld/internal/model/portaddr"
@@ -149,9 +148,10 @@ func (t *taskAgent) describe(ctx context.Context) (*api.NodeDescription, error) 
 	}
 	maps.Copy(labels, d.Engine.Labels)
 	labels[swarmspec.AddrLabel] = t.addr
+	labels[swarmspec.FixedAddressesLabel] = "true"
+	// Managers of release 0.7.0 refuse features while a node lacks these two.
 	labels[swarmspec.CanariesLabel] = "true"
 	labels[taskopts.Label] = "true"
-	labels[fixedaddr.EngineLabel] = "true"
 	labels[portaddr.EngineLabel] = t.addresses()
 	delete(labels, swarmspec.DataPathLabel)
 	if t.dataPath != "" {

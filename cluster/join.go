@@ -188,6 +188,9 @@ func (n *Node) requestCertificate(ctx context.Context, j JoinOptions, managers [
 		return nil, joinError(ctx, "cannot get a certificate from the cluster", err)
 	}
 	defer func() { _ = cancel() }()
+	if err := checkManagers(ctx, sec, managers); err != nil {
+		return nil, err
+	}
 	return file.UnlockKey(), requestAddrCheck(ctx, sec, managers, advertise)
 }
 
@@ -199,12 +202,6 @@ func requestAddrCheck(ctx context.Context, sec *ca.SecurityConfig, managers []ap
 	for range loop.Attempts(ctx, joinRetry, joinRetry) {
 		for _, p := range managers {
 			err = c.CallManager(ctx, p.Addr, rpc.CallCheckJoiner, addrCheck{advertise}, nil)
-			if status.Code(err) == codes.Unimplemented {
-				if sec.ClientTLSCreds.Role() != ca.ManagerRole {
-					return nil // earlier releases check only managers
-				}
-				err = c.CallManager(ctx, p.Addr, rpc.CallCheckAddr, addrCheck{advertise}, nil)
-			}
 			if status.Code(err) != codes.Unavailable {
 				return err
 			}

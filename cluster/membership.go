@@ -33,6 +33,7 @@ import (
 	"satld/cluster/internal/volumestate"
 	"satld/internal/store/storewatch"
 	"satld/internal/util/loop"
+	"satld/internal/util/release"
 	"satld/raft"
 	"satld/swarmspec"
 )
@@ -274,6 +275,9 @@ func (m *membership) registerCalls() {
 		}
 		id, addr := m.raft.Leader()
 		return api.Peer{NodeID: id, Addr: addr}, nil
+	})
+	calls[rpc.CallGetRelease] = rpc.Handle(rpc.AnyNode, func(context.Context, string, struct{}) (string, error) {
+		return release.Version, nil
 	})
 	calls[rpc.CallAskVolumes] = rpc.Perform(rpc.ManagerOnly, func(ctx context.Context, _ string, _ struct{}) error {
 		return m.volumes.Report(ctx, true)

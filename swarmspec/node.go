@@ -20,6 +20,8 @@ const (
 	// PoolLabel has the node's own network pool, from which it takes the subnets of local
 	// networks. The node refuses tasks in an overlay network that overlaps this pool.
 	PoolLabel = "satl.network-pool"
+	// FixedAddressesLabel is set by release 0.7.0 and later ones.
+	FixedAddressesLabel = "satl.fixed-addresses"
 )
 
 // ReadyLabel is the label that operators set to "false" to withdraw a task or a node from
@@ -51,4 +53,10 @@ func NodeName(node *api.Node) string {
 		return node.ID
 	}
 	return cmp.Or(node.Description.Hostname, node.ID)
+}
+
+// TooOld reports whether a node ran a release before 0.7.0 when it last described itself. Its EngineVersion cannot
+// tell, because a build may put any text there.
+func TooOld(node *api.Node) bool {
+	return EngineLabel(node, AddrLabel) != "" && EngineLabel(node, FixedAddressesLabel) == ""
 }

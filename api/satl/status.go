@@ -59,6 +59,7 @@ const (
 	FaultShutdown    FaultKind = "shutdown"
 	FaultFilter      FaultKind = "filter"      // its packet filter ignores the rules
 	FaultAddress     FaultKind = "address"     // it cannot be reached at its address
+	FaultRelease     FaultKind = "release"     // the leader refuses it, because its satld is too old
 	FaultClone       FaultKind = "clone"       // another machine has its identity
 	FaultCertificate FaultKind = "certificate" // its certificate has expired
 	FaultMemory      FaultKind = "memory"      // it was short of memory

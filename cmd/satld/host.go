@@ -47,6 +47,9 @@ func openHost(ctx context.Context, cfg Config, log *slog.Logger, openRedirector 
 	if err = cfg.mountState(ctx, log); err != nil {
 		return nil, err
 	}
+	if err = cfg.checkUpgrade(ctx); err != nil {
+		return nil, err
+	}
 	if h.unlock, err = openState(ctx, cfg.StateDir, log); err != nil {
 		return nil, err
 	}

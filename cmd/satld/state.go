@@ -34,7 +34,7 @@ func openState(ctx context.Context, dir string, log *slog.Logger) (unlock func()
 	if err := makePrivate(dir); err != nil {
 		return nil, fmt.Errorf("make the state directory private: %w", err)
 	}
-	if unlock, err = cluster.LockState(dir); err == nil && format != stateFormat {
+	if unlock, err = cluster.LockState(dir); err == nil && format != (formatRecord{stateFormat, version}) {
 		if err := writeFormat(dir); err != nil { // a daemon must start on a full disk
 			log.Warn("cannot record the format of the state directory; the next start retries", "err", err)
 		}

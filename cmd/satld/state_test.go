@@ -64,8 +64,8 @@ func TestStateOfNewerRelease(t *testing.T) {
 		t.Fatal(err)
 	}
 	unlock()
-	if format, err := readFormat(dir); format != stateFormat {
-		t.Errorf("a new directory has format %d, %v", format, err)
+	if format, err := readFormat(dir); format != (formatRecord{stateFormat, version}) {
+		t.Errorf("a new directory has format %v, %v", format, err)
 	}
 	for record, want := range map[string]string{`{"format":99,"version":"9.0","more":1}`: `written by a newer satld: it has format 99, of version "9.0"`, `{"for`: "is damaged"} {
 		dir := t.TempDir()

@@ -60,7 +60,7 @@ func (c Config) checkMachine(ctx context.Context) error {
 			return invalid(f.flag, f.value, f.not)
 		}
 	}
-	if _, err := readFormat(c.StateDir); err != nil && !errors.Is(err, fs.ErrPermission) {
+	if err := c.checkUpgrade(ctx); err != nil && !errors.Is(err, fs.ErrPermission) {
 		return err
 	}
 	if _, err := c.dashboardPassword(); err != nil {

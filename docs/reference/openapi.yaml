@@ -2285,6 +2285,7 @@ components:
 
         - `filter`: its packet filter ignores the rules
         - `address`: it cannot be reached at its address
+        - `release`: the leader refuses it, because its satld is too old
         - `clone`: another machine has its identity
         - `certificate`: its certificate has expired
         - `memory`: it was short of memory
@@ -2297,7 +2298,7 @@ components:
         - `syslog`: the output of a container does not reach its server
         - `config`: it has not applied a change of its configuration
         - `hold`: a hold of ZFS keeps it from freeing space
-      enum: [down, shutdown, filter, address, clone, certificate, memory, disk, snapshot, drain, dns, network, renewal, syslog, config, hold]
+      enum: [down, shutdown, filter, address, release, clone, certificate, memory, disk, snapshot, drain, dns, network, renewal, syslog, config, hold]
     FindingKind:
       type: string
       description: |-

@@ -8,7 +8,6 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/cluster/objects"
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/swarmspec"
@@ -71,27 +70,13 @@ func canaryWarnings(spec *swarm.ServiceSpec, onHost bool) (warnings []string) {
 	return warnings
 }
 
-// CanaryNodes refuses an update with canaries while a node has a release that would ignore them: as the
-// leader it would replace all tasks, and any node would send traffic to a canary that must get none.
-// It also refuses canaries beside a task with an unnamed volume.
-func (k *Checker) CanaryNodes(spec *api.ServiceSpec, current *api.Service) error {
+// Canaries refuses an update with canaries beside a task with an unnamed volume.
+func (k *Checker) Canaries(spec *api.ServiceSpec, current *api.Service) error {
 	c := canariesOf(spec.Annotations.Labels)
 	if c.Count == 0 || sameTasks(spec, &current.Spec) { // such as scaling, which starts no canaries
 		return nil
 	}
-	for _, n := range objects.Nodes(k.Cluster) {
-		matters := n.Spec.DesiredRole == api.NodeRoleManager || c.Traffic == swarmspec.CanaryStandby || c.PromoteAfter > 0
-		if matters && runsEarlierRelease(n) {
-			return fault.Conflict("label %s: node %s runs a release of satld without canaries: upgrade or remove the node, or remove the label",
-				swarmspec.LabelCanaries, swarmspec.NodeName(n))
-		}
-	}
 	return k.checkCanaryData(spec, current)
-}
-
-// runsEarlierRelease reports whether a node knows neither canaries, nor readiness probes, required services or stop commands.
-func runsEarlierRelease(n *api.Node) bool {
-	return lacksEngineLabel(n, swarmspec.CanariesLabel)
 }
 
 // sameTasks reports whether two specs differ in no more than their tasks' registry credentials, their

@@ -164,7 +164,7 @@ func (k *Checker) checkFixed(spec *swarm.ServiceSpec, at attachment) error {
 	if wanted.Name() == "" {
 		return nil
 	}
-	if err := cmp.Or(checkInSubnet(at, wanted), checkOneTask(spec, wanted), k.checkKnowsFixed("fixed addresses")); err != nil {
+	if err := cmp.Or(checkInSubnet(at, wanted), checkOneTask(spec, wanted)); err != nil {
 		return err
 	}
 	return k.checkUnused(spec, at, wanted)

@@ -14,7 +14,6 @@ import (
 
 	"satld/cluster/objects"
 	"satld/executor"
-	"satld/internal/model/fixedaddr"
 	"satld/internal/util/fault"
 	"satld/network"
 	"satld/swarmspec"
@@ -57,23 +56,13 @@ func (k *Checker) admitLAN(req *dockernet.CreateRequest) error {
 	if *req.EnableIPv6 && !hasSubnet(req, true) {
 		return fault.Invalid("driver macvlan needs the LAN's IPv6 subnet for IPv6: containers take no addresses from router advertisements")
 	}
-	return k.checkKnowsFixed("driver macvlan")
+	return nil
 }
 
 func hasSubnet(req *dockernet.CreateRequest, ipv6 bool) bool {
 	return req.IPAM != nil && slices.ContainsFunc(req.IPAM.Config, func(c dockernet.IPAMConfig) bool {
 		return c.Subnet != "" && swarmspec.IsIPv6(c.Subnet) == ipv6
 	})
-}
-
-// checkKnowsFixed refuses a feature while a node has a release that would ignore it, and give a task any address.
-func (k *Checker) checkKnowsFixed(what string) error {
-	for _, n := range objects.Nodes(k.Cluster) {
-		if lacksEngineLabel(n, fixedaddr.EngineLabel) {
-			return fault.Conflict("node %s runs a release of satld that does not know %s: upgrade it", swarmspec.NodeName(n), what)
-		}
-	}
-	return nil
 }
 
 // checkLANOverlap refuses a second network on the same LAN, whose containers could get the same addresses.

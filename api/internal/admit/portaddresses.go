@@ -26,8 +26,8 @@ func admitPortAddresses(spec *swarm.ServiceSpec) error {
 	return nil
 }
 
-// checkPortNodes refuses ports with addresses while a node would ignore these. The dispatcher checks
-// the nodes that have not described themselves yet.
+// checkPortNodes refuses ports with addresses while a node would ignore these. Such a node gets no
+// session, but it still follows the directory, so that its ports keep working.
 func (k *Checker) checkPortNodes(spec *swarm.ServiceSpec) error {
 	if spec.Labels[portaddr.Label] == "" {
 		return nil

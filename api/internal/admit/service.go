@@ -57,7 +57,6 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 	if err := cmp.Or(k.checkPortNodes(spec), k.checkReplicaID(spec)); err != nil {
 		return nil, Result{}, err
 	}
-	admitted.Warnings = append(admitted.Warnings, k.releaseWarnings(spec)...)
 	admitted.Warnings = append(admitted.Warnings, k.deviceWarnings(spec)...)
 	admitted.Warnings = append(admitted.Warnings, k.probeProgramWarnings(spec, admitted.Probe)...)
 	onHost, err := k.resolveNetworks(ctx, spec)

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/docker/docker/api/types/swarm"
-	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/condition"
@@ -37,21 +36,6 @@ func TestCanaryAdmission(t *testing.T) {
 	if all := strings.Join(warnings, "\n"); !strings.Contains(all, "each canary needs a free node") || !strings.Contains(all, "1 replicas per node") {
 		t.Errorf("warnings: %s", all)
 	}
-}
-
-func TestCanariesWithEarlierRelease(t *testing.T) {
-	const shared = `"satl.update.canaries":"1"`
-	const standby = shared + `,"satl.update.canary-traffic":"none"`
-	f := newFixture(t)
-	f.create(t, canarySpec(standby, "", ""))
-	f.cluster.update(t, func(tx store.Tx) error {
-		engine := &api.EngineDescription{Labels: map[string]string{swarmspec.AddrLabel: "192.0.2.1:2377"}}
-		return store.CreateNode(tx, &api.Node{ID: "worker", Description: &api.NodeDescription{Hostname: "old", Engine: engine}})
-	})
-	update := func() string { return fmt.Sprint("/services/web/update?version=", f.service(t, "web").Version.Index) }
-	f.refused(t, 409, "node old runs a release of satld without canaries", "POST", update(), canarySpec(standby, `,"ForceUpdate":1`, ""))
-	f.must(t, 200, "POST", update(), canarySpec(standby, "", `,"Mode":{"Replicated":{"Replicas":3}}`))
-	f.must(t, 200, "POST", update(), canarySpec(shared, `,"ForceUpdate":1`, ""))
 }
 
 func TestCanariesAreShown(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"satld/internal/model/reason"
 	"satld/internal/model/volumeapi"
 	"satld/internal/util/fault"
+	"satld/internal/util/release"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -30,10 +31,12 @@ func (x Examiner) nodeChecks(n *api.Node) []nodeCheck {
 	if n.Status.State == api.NodeStatus_DOWN {
 		return []nodeCheck{
 			nodeDown,
+			tooOld,
 			expiredCertificate,
 		}
 	}
 	return []nodeCheck{
+		tooOld,
 		shuttingDown,
 		unreachable,
 		cloned,
@@ -68,6 +71,14 @@ func (x Examiner) addFaults(s *satl.Status, nodes map[string]*api.Node) {
 func nodeDown(n *api.Node, now time.Time) []satl.NodeFault {
 	text := fmt.Sprintf("node %s is down, for %v", objects.HostName(n), max(now.Sub(downSince(n)), 0).Round(time.Second))
 	return []satl.NodeFault{{Kind: satl.FaultDown, Text: text}}
+}
+
+// tooOld names a node that the leader refuses.
+func tooOld(n *api.Node, _ time.Time) []satl.NodeFault {
+	if n.Status.Message != release.TooOld {
+		return nil
+	}
+	return []satl.NodeFault{{Kind: satl.FaultRelease, Text: "node " + objects.HostName(n) + " " + release.TooOld}}
 }
 
 func shuttingDown(n *api.Node, _ time.Time) []satl.NodeFault {

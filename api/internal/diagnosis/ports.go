@@ -157,11 +157,7 @@ func (in Input) hostsWithProcessOn(p *api.PortConfig, at redirect.Key) (hosts []
 		if taken == "" {
 			continue
 		}
-		name := at
-		if portaddr.CannotShare(n) { // it reports no addresses
-			name = at.OnAnyHost()
-		}
-		if slices.Contains(strings.Fields(taken), name.String()) && in.publishesOn(n, p) {
+		if slices.Contains(strings.Fields(taken), at.String()) && in.publishesOn(n, p) {
 			hosts = append(hosts, fault.Line(objects.HostName(n)))
 		}
 	}

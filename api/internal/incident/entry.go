@@ -146,6 +146,7 @@ var pastFaults = map[topic]string{
 	topicMove:                 "got a new address",
 	topicDown:                 "was down",
 	topic(satl.FaultFilter):   "could not publish ports",
+	topic(satl.FaultRelease):  "ran a release that is too old",
 	topic(satl.FaultAddress):  "could not be reached",
 	topic(satl.FaultDNS):      "had a container without DNS",
 	topic(satl.FaultClone):    "had a clone",

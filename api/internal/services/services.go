@@ -289,7 +289,7 @@ func (h *Handler) update(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if rollback == api.UpdateServiceRequest_NONE {
-		if err := h.Admit.CanaryNodes(grpcSpec, current); err != nil {
+		if err := h.Admit.Canaries(grpcSpec, current); err != nil {
 			return err
 		}
 	}

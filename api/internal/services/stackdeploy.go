@@ -191,7 +191,7 @@ func (h *Handler) admitDeployed(ctx context.Context, checker *admit.Checker, s s
 	current := h.serviceNamed(s.Spec.Name)
 	spec, admitted, err := checker.Service(ctx, &s.Spec, current)
 	if err == nil && current != nil {
-		err = checker.CanaryNodes(spec, current)
+		err = checker.Canaries(spec, current)
 	}
 	if err != nil {
 		return nil, admit.Result{}, err

@@ -37,7 +37,7 @@ const (
 
 // Instance is a daemon that acts as a node.
 type Instance struct {
-	Run  string // random for each start of the daemon; "" for earlier releases
+	Run  string // random for each start of the daemon
 	Addr string // the one that it advertises
 }
 

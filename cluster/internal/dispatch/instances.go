@@ -36,7 +36,7 @@ func (t *term) checkClaim(ctx context.Context, nodeID string, by clones.Instance
 	if last == "" {
 		t.Store.View(func(tx store.ReadTx) { last = swarmspec.EngineLabel(storepeek.Node(tx, nodeID), swarmspec.AddrLabel) })
 	}
-	if by.Run == "" || by == c.holder || last == "" {
+	if by == c.holder || last == "" {
 		return c, nil
 	}
 	found, err := t.Nodes.Identify(ctx, nodeID, last)
@@ -50,7 +50,7 @@ func (t *term) checkClaim(ctx context.Context, nodeID string, by clones.Instance
 
 // contested reports whether another daemon may still have the node's session. The caller holds the lock.
 func (t *term) contested(n *node, c claim) bool {
-	if c.by.Run == "" || c.by.Run == n.instance.Run {
+	if c.by.Run == n.instance.Run {
 		return false
 	}
 	if n.instance != c.holder {

@@ -32,7 +32,7 @@ func (r running) Reaches(_ context.Context, _, addr string) bool { return addr =
 func (l *leader) claim(by clones.Instance) codes.Code {
 	md, _ := metadata.FromOutgoingContext(clones.WithRun(l.t.Context(), by.Run))
 	ctx := context.WithValue(metadata.NewIncomingContext(l.t.Context(), md), ca.LocalRequestKey, ca.RemoteNodeInfo{NodeID: "a"})
-	description := &api.NodeDescription{Engine: &api.EngineDescription{Labels: map[string]string{swarmspec.AddrLabel: by.Addr}}}
+	description := &api.NodeDescription{Engine: &api.EngineDescription{Labels: map[string]string{swarmspec.AddrLabel: by.Addr, swarmspec.FixedAddressesLabel: "true"}}}
 	s := &stream[api.SessionMessage]{ctx: ctx}
 	s.serve(func() error { return l.Session(&api.SessionRequest{Description: description}, s) })
 	_, code := s.take()
@@ -53,7 +53,6 @@ func TestClaims(t *testing.T) {
 		"restart":                        {by: restarted, answers: restarted},
 		"new address":                    {by: moved, answers: moved},
 		"power cut and new address":      {by: other, answers: other, after: 2 * DefaultHeartbeat},
-		"earlier release":                {by: clones.Instance{Addr: first.Addr}},
 		"clone":                          {by: other, answers: first, want: codes.AlreadyExists},
 		"clone under a new leader":       {by: other, answers: first, newLeader: true, want: codes.AlreadyExists},
 		"clone with a fixed address":     {by: restarted, answers: first, want: codes.AlreadyExists},

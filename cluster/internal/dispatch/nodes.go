@@ -26,7 +26,7 @@ const (
 	beatJitter = 500 * time.Millisecond
 	// orphanAfter is how long a node is down before its tasks are given up.
 	orphanAfter = 24 * time.Hour
-	// Two machines with one identity and an earlier release would replace each other's session without pause.
+	// Two machines with one identity must not replace each other's session without pause.
 	sessionInterval, sessionBurst = 2 * time.Second, 4
 )
 

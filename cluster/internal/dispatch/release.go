@@ -3,31 +3,44 @@
 package dispatch
 
 import (
+	"time"
+
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"satld/internal/model/portaddr"
 	"satld/internal/store/storepeek"
-	"satld/orchestrator"
+	"satld/internal/util/release"
 )
 
-// checkRelease refuses a node that would publish a restricted port on all of its addresses. Admission has
-// checked the nodes of its time, so this one has joined or gone back since. Previous and stable specs count,
-// because a rollback deploys them.
-func checkRelease(s *store.MemoryStore, d *api.NodeDescription) (err error) {
-	if d != nil && d.Engine != nil && d.Engine.Labels[portaddr.EngineLabel] != "" {
-		return nil
-	}
-	restricts := func(spec *api.ServiceSpec) bool { return spec != nil && spec.Annotations.Labels[portaddr.Label] != "" }
-	s.View(func(tx store.ReadTx) {
-		for _, service := range storepeek.Services(tx) {
-			if restricts(&service.Spec) || restricts(service.PreviousSpec) || restricts(orchestrator.Fallback(tx, service)) {
-				err = status.Errorf(codes.FailedPrecondition, "this release of satld would publish the ports of service %s on all addresses: upgrade the node", service.Spec.Annotations.Name)
-				return
-			}
+// refusedSilence is how long a refused node may be silent before it is down. Its agent retries at least every 8 s.
+const refusedSilence = 30 * time.Second
+
+var errTooOld = status.Error(codes.FailedPrecondition, "this node "+release.TooOld)
+
+// refuse records that a node is too old for a session. The caller holds the lock.
+//
+// Without a session the node keeps its tasks, and would not hear an order to stop them. So it must not go down for as long as
+// it calls, or they would be replaced while they run. Its state is unknown, which also keeps new tasks away from it.
+func (t *term) refuse(n *node, description *api.NodeDescription) {
+	var stored api.NodeStatus
+	t.Store.View(func(tx store.ReadTx) {
+		if s := storepeek.Node(tx, n.id); s != nil {
+			stored = s.Status
 		}
 	})
-	return err
+	if stored.Message != release.TooOld {
+		t.Log.Warn("node refused", "node_id", n.id, "hostname", description.Hostname, "err", errTooOld)
+	}
+	n.setSession(nil)
+	refused := api.NodeStatus{State: api.NodeStatus_UNKNOWN, Message: release.TooOld}
+	if stored.State == api.NodeStatus_DOWN {
+		// Its tasks have successors already.
+		refused.State = api.NodeStatus_DOWN
+		t.awaitReturn(n)
+	} else {
+		t.expire(n, max(refusedSilence, reconnectBeats*t.heartbeatPeriod()), "heartbeat failure", func() bool { return false })
+	}
+	t.writer.setNode(n.id, refused, description)
 }

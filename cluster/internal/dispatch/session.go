@@ -96,11 +96,8 @@ func (t *term) register(ctx context.Context, caller ca.RemoteNodeInfo, r *api.Se
 	if !known {
 		return nil, nil, status.Error(codes.NotFound, "node not found")
 	}
-	if err := checkRelease(t.Store, r.Description); err != nil {
-		t.Log.Warn("node refused", "node_id", caller.NodeID, "err", err)
-		return nil, nil, err
-	}
-	addr := swarmspec.EngineLabel(&api.Node{Description: r.Description}, swarmspec.AddrLabel)
+	described := &api.Node{Description: r.Description}
+	addr := swarmspec.EngineLabel(described, swarmspec.AddrLabel)
 	c, err := t.checkClaim(ctx, caller.NodeID, clones.Instance{Run: clones.RunOf(ctx), Addr: addr})
 	if err != nil {
 		return nil, nil, err
@@ -113,6 +110,10 @@ func (t *term) register(ctx context.Context, caller ca.RemoteNodeInfo, r *api.Se
 	n := t.node(caller.NodeID)
 	if t.contested(n, c) {
 		return nil, nil, errContested
+	}
+	if swarmspec.TooOld(described) {
+		t.refuse(n, r.Description)
+		return nil, nil, errTooOld
 	}
 	if n.session == nil || n.session.id != r.SessionID {
 		if !n.sessions.Allow() {

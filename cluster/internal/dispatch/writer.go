@@ -234,7 +234,7 @@ func recallOrders(b *store.Batch, nodeID string, s api.NodeStatus) error {
 	return err
 }
 
-// writeTask skips a status that the store has: agents of earlier releases repeat all of them in each new session.
+// writeTask skips a status that the store has: an agent may repeat one in its next session.
 func writeTask(tx store.Tx, id string, s api.TaskStatus) error {
 	t := storepeek.Task(tx, id)
 	if t == nil || t.Status.State > s.State || s.Timestamp.Equal(t.Status.Timestamp) && condition.Same(s, t.Status) {

@@ -224,7 +224,7 @@ func (l limited) CreateService(ctx context.Context, r *api.CreateServiceRequest)
 		if r.Spec == nil {
 			return nil
 		}
-		return cmp.Or(limits.CheckServices(tx, r.Spec), checkPorts(tx, nil, r.Spec, storepeek.EachService(tx)))
+		return cmp.Or(limits.CheckServices(tx, r.Spec), checkPorts(nil, r.Spec, storepeek.EachService(tx)))
 	})
 }
 
@@ -238,7 +238,7 @@ func (l limited) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 		if r.Rollback == api.UpdateServiceRequest_PREVIOUS && old.PreviousSpec != nil {
 			next = old.PreviousSpec
 		}
-		return cmp.Or(limits.CheckServices(tx, next), checkPorts(tx, old, next, storepeek.EachService(tx)))
+		return cmp.Or(limits.CheckServices(tx, next), checkPorts(old, next, storepeek.EachService(tx)))
 	})
 }
 

@@ -8,18 +8,15 @@ import (
 	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/state/store"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"satld/internal/model/portaddr"
-	"satld/internal/store/storepeek"
-	"satld/swarmspec"
 )
 
 // checkPorts refuses a spec whose ports overlap each other, or those of other services. It replaces
 // SwarmKit's check, which knows no addresses, and keeps its words. old is nil for a new service.
-func checkPorts(tx store.ReadTx, old *api.Service, spec *api.ServiceSpec, services iter.Seq[*api.Service]) error {
+func checkPorts(old *api.Service, spec *api.ServiceSpec, services iter.Seq[*api.Service]) error {
 	if !choosesPorts(spec) || old != nil && reflect.DeepEqual(spec.Endpoint, old.Spec.Endpoint) {
 		return nil
 	}
@@ -47,31 +44,6 @@ func checkPorts(tx store.ReadTx, old *api.Service, spec *api.ServiceSpec, servic
 			return status.Errorf(codes.InvalidArgument, "port '%d' is already in use by service '%s' (%s) as %s%s",
 				p.PublishedPort, rival.Holder.Spec.Annotations.Name, rival.Holder.ID, kind, rival.Where(p))
 		}
-	}
-	return checkManagersShare(tx, spec.Endpoint.Ports, claims)
-}
-
-// checkManagersShare refuses ports that share a number by their addresses while a manager does not know
-// that. As the leader, it would give the next task of such a service no ports.
-func checkManagersShare(tx store.ReadTx, ports []*api.PortConfig, others portaddr.Claims[*api.Service]) error {
-	var earlier *api.Node
-	for n := range storepeek.EachNode(tx) {
-		if n.Spec.DesiredRole == api.NodeRoleManager && portaddr.CannotShare(n) {
-			earlier = n
-		}
-	}
-	if earlier == nil {
-		return nil
-	}
-	own := make(map[portaddr.Number]bool)
-	for _, p := range ports {
-		number := portaddr.NumberOf(p)
-		apart := func(c portaddr.Claim[*api.Service]) bool { return !portaddr.Overlap(c.PortConfig, p) }
-		if p.PublishedPort != 0 && (own[number] || slices.ContainsFunc(others[number], apart)) {
-			return status.Errorf(codes.FailedPrecondition, "cannot share port %d between addresses: manager %s runs an earlier release of satld: upgrade it first",
-				p.PublishedPort, swarmspec.NodeName(earlier))
-		}
-		own[number] = true
 	}
 	return nil
 }

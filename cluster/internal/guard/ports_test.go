@@ -31,7 +31,6 @@ func TestPortsShareANumber(t *testing.T) {
 	for _, c := range []struct {
 		other   string
 		own     []string
-		manager string // its portaddr.EngineLabel
 		refusal string
 	}{
 		{other: "192.0.2.1", own: []string{"192.0.2.2"}},
@@ -42,16 +41,11 @@ func TestPortsShareANumber(t *testing.T) {
 		{other: "", own: []string{"2001:db8::1"}, refusal: "on all addresses, including 2001:db8::1"},
 		{other: "0.0.0.0", own: []string{"192.0.2.2"}, refusal: "on all addresses, including 192.0.2.2"},
 		{other: "192.0.2.1", own: []string{"192.0.2.2", "192.0.2.2"}, refusal: "duplicate published ports provided: the service already publishes port 80 on 192.0.2.2"},
-		{other: "192.0.2.1", own: []string{"192.0.2.2"}, manager: "true", refusal: "runs an earlier release"},
 	} {
 		for _, name := range []string{"web", "new"} {
 			u := newUpdates(t)
 			u.write(func(tx store.Tx) error {
 				return store.CreateNetwork(tx, &api.Network{ID: "ingress", Spec: api.NetworkSpec{Annotations: api.Annotations{Name: "ingress"}, Ingress: true}})
-			})
-			u.write(func(tx store.Tx) error {
-				engine := &api.EngineDescription{Labels: map[string]string{portaddr.EngineLabel: c.manager}}
-				return store.CreateNode(tx, &api.Node{ID: "m", Spec: api.NodeSpec{DesiredRole: api.NodeRoleManager}, Description: &api.NodeDescription{Engine: engine}})
 			})
 			u.write(func(tx store.Tx) error {
 				return store.CreateService(tx, &api.Service{ID: "other", Spec: *publishing("other", c.other)})

@@ -94,7 +94,6 @@ func (a dispatcherServer) UpdateTaskStatus(ctx context.Context, r *api.UpdateTas
 	if err := checkStatuses(r.Updates); err != nil {
 		return nil, err
 	}
-	markStandby(a.Store, r.Updates)
 	return a.Dispatcher.UpdateTaskStatus(ctx, r)
 }
 

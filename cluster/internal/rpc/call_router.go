@@ -226,5 +226,8 @@ func (s nodeServer) serveRaft(stream grpc.ServerStream) error {
 		// restored backup) would bring back its old state.
 		return status.Errorf(codes.PermissionDenied, "node %s is no longer a manager of this cluster", caller)
 	}
+	if err := s.checkRelease(stream.Context(), caller); err != nil {
+		return err
+	}
 	return s.streams.serve(stream)
 }

@@ -83,6 +83,7 @@ const (
 	CallReportClone     = "report-clone"
 	CallIntroduce       = "introduce"
 	CallAskIntroduction = "ask-introduction"
+	CallGetRelease      = "release"
 )
 
 // leaderCalls are the calls that the leader answers. Other managers forward them. The value

@@ -25,9 +25,6 @@ const (
 // Options has all driver options.
 var Options = []string{OptionIPv4, OptionIPv6, OptionMAC}
 
-// EngineLabel is set by the nodes that know these options, and networks of driver macvlan.
-const EngineLabel = "satl.fixed-addresses"
-
 // Addresses are those of a task in one network. Each can be unset.
 type Addresses struct {
 	IPv4, IPv6 netip.Addr

@@ -56,9 +56,6 @@ func NodeLacks(n *api.Node, a netip.Addr) bool {
 	return listed && !NodeHas(n, a)
 }
 
-// CannotShare reports whether a node's release would, as the leader, let only one port have each number.
-func CannotShare(n *api.Node) bool { return reportOf(n) == earlierRelease }
-
 // AliasAdvice says how to give a node an address.
 func AliasAdvice(a netip.Addr) string {
 	family, prefix := "inet", netip.PrefixFrom(a, a.BitLen())
