@@ -99,5 +99,5 @@ type StackRolledBack struct {
 	Restored []string `json:",omitempty"`
 	Removed  []string `json:",omitempty"`
 	Kept     []string `json:",omitempty"` // because of KeepAdded
-	Finishes bool     `json:",omitempty"` // the leader knows Finish, and Deploy has a DeployStatus
+	Finishes bool     `json:",omitempty"` // because of Finish: Deploy has a DeployStatus
 }

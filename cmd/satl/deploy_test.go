@@ -26,11 +26,24 @@ func crashingShop() map[string]any {
 	return map[string]any{
 		"GET /services": []swarm.Service{web}, "GET /networks": []string{}, "GET /secrets": []string{}, "GET /configs": []string{}, "GET /tasks": []string{},
 		"POST /satl/v1/stacks/check": nil, "POST /networks/create": struct{}{},
-		"POST /satl/v1/stacks/shop/deploys": http.StatusNotImplemented, // its leader is of release 0.5.0
-		"POST /satl/v1/stacks/shop/deploy":  satl.StackDeployed{Deploy: "a", Release: 2, IDs: map[string]string{"shop_web": "id"}},
+		"POST /satl/v1/stacks/shop/deploys": shopDeploy(satl.DeployDone, satl.DeployVerdict{}),
+		"POST /satl/v1/stacks/shop/deploy":  satl.StackDeployed{Deploy: "a", Release: 2},
 		"POST /satl/v1/services/id/preview": satl.Preview{}, "GET /images/app:latest/json": struct{}{},
 		"GET /satl/v1/status": daemontest.StatusOf(0, satl.Diagnosis{ID: "id", Name: "shop_web", State: satl.Down, Problem: problem}),
 	}
+}
+
+// shopDeploy returns the status of a deploy that has written shop_web.
+func shopDeploy(state satl.DeployState, verdict satl.DeployVerdict) satl.DeployStatus {
+	return satl.DeployStatus{ID: "a", State: state, Release: 2, Services: []satl.DeployItem{{Name: "shop_web", ID: "id", Written: true, DeployVerdict: verdict}}}
+}
+
+func TestDaemonThatIsTooOld(t *testing.T) {
+	t.Parallel()
+	d := daemontest.Start(t, func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"message":"page not found"}`, http.StatusNotFound)
+	})
+	expect(t, d, 1, nil, []string{"it is an older satld", "needs satld 0.7.0 or later"}, "stack", "rollback", "shop")
 }
 
 func TestDeployEndsAtItsTimeout(t *testing.T) {
@@ -65,12 +78,16 @@ func TestAtomicDeployRollsBackAfterItsTimeout(t *testing.T) {
 		satl.OutcomeRollingOut: "the stack is not rolled back: the rollback has not completed within 1ms",
 	} {
 		answers := crashingShop()
-		answers["POST /satl/v1/stacks/shop/rollback"] = satl.StackRolledBack{StackDeployed: satl.StackDeployed{Release: 3}, Returns: 1}
+		failed := shopDeploy(satl.DeployFailed, satl.DeployVerdict{Result: satl.ResultTimedOut})
+		failed.Undo = "b"
+		answers["POST /satl/v1/stacks/shop/deploys"] = shopDeploy(satl.DeployRunning, satl.DeployVerdict{})
+		answers["GET /satl/v1/stacks/shop/deploys/a"] = failed
+		answers["GET /satl/v1/stacks/shop/deploys/b"] = satl.DeployStatus{ID: "b", State: satl.DeployDone, Release: 3, Returns: 1}
 		answers["GET /satl/v1/stacks/shop/releases"] = []satl.Release{{Number: 3, Outcome: outcome}}
 		d, body := daemontest.Answering(t, answers)
 		expect(t, d, 1, nil, []string{want}, "stack", "deploy", "--atomic", "--wait-timeout", "1ms", "shop")
-		if sent := body("POST /satl/v1/stacks/shop/rollback"); !strings.Contains(sent, `"After":"a"`) {
-			t.Errorf("the rollback could undo another deploy: %s", sent)
+		if sent := body("POST /satl/v1/stacks/shop/deploys"); !strings.Contains(sent, `"Atomic":true,"Timeout":1000000`) {
+			t.Errorf("the leader would not undo the deploy: %s", sent)
 		}
 	}
 }

@@ -21,6 +21,8 @@ import (
 	"github.com/docker/docker/api/types"
 	"github.com/docker/docker/client"
 
+	"satld/internal/util/release"
+
 	"satld/internal/model/oneoff"
 )
 
@@ -141,7 +143,8 @@ func responseError(status int, body []byte) error {
 		e.Message = strings.TrimSpace(http.StatusText(status) + " " + string(body))
 	}
 	if status == http.StatusNotFound && e.Message == "page not found" {
-		return errdefs.ErrNotImplemented.WithMessage("the daemon does not support this command: it is an older satld, or not satld")
+		return errdefs.ErrNotImplemented.WithMessage("the daemon does not support this command: it is an older satld, or not satld. " +
+			"Upgrade satld, or use the satl of its release: this one needs satld " + release.Previous + " or later")
 	}
 	message := "Error response from daemon: " + e.Message
 	switch status {

@@ -40,7 +40,7 @@ func NewRouting(docker command.Cli) *Routing {
 	return &Routing{docker: docker, asked: time.Now(), told: map[string]bool{}}
 }
 
-// obstacles returns those of some services. An older daemon has none.
+// obstacles returns those of some services. Release 0.7.0 has none.
 func (r *Routing) obstacles(ctx context.Context, services []string) ([]satl.Obstacle, error) {
 	if len(services) == 0 {
 		return nil, nil

@@ -28,7 +28,6 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"satld/api/satl"
-	"satld/internal/model/reason"
 )
 
 // cluster is a daemon in memory, without configs and releases. The ID of an object is its name. It keeps three revisions.
@@ -41,7 +40,6 @@ type cluster struct {
 	revisions map[string][]swarm.ServiceSpec
 	versions  map[string]uint64
 
-	old         bool   // it lacks the routes for deploys
 	digest      string // of each image; "" while the registry is down
 	writes      []string
 	beforeWrite func() error
@@ -148,14 +146,6 @@ func (c *cluster) ServiceInspectWithRaw(_ context.Context, name string, _ swarm.
 	return c.service(name), nil, nil
 }
 
-func (c *cluster) ServiceCreate(_ context.Context, spec swarm.ServiceSpec, _ swarm.ServiceCreateOptions) (swarm.ServiceCreateResponse, error) {
-	return swarm.ServiceCreateResponse{ID: spec.Name}, c.store(spec, 0, errdefs.ErrConflict)
-}
-
-func (c *cluster) ServiceUpdate(_ context.Context, _ string, v swarm.Version, spec swarm.ServiceSpec, _ swarm.ServiceUpdateOptions) (swarm.ServiceUpdateResponse, error) {
-	return swarm.ServiceUpdateResponse{}, c.store(spec, v.Index, errors.New(reason.SequenceConflict.String()))
-}
-
 func (c *cluster) differs(spec swarm.ServiceSpec) bool {
 	if c.versions[spec.Name] == 0 {
 		return true
@@ -165,12 +155,9 @@ func (c *cluster) differs(spec swarm.ServiceSpec) bool {
 	return !bytes.Equal(a, b)
 }
 
-func (c *cluster) store(spec swarm.ServiceSpec, version uint64, conflict error) error {
+func (c *cluster) store(spec swarm.ServiceSpec) error {
 	if err := c.write(spec.Name); err != nil {
 		return err
-	}
-	if version != c.versions[spec.Name] {
-		return conflict
 	}
 	for _, id := range fileIDs(&spec) {
 		if _, ok := c.secrets[id]; !ok {
@@ -179,7 +166,7 @@ func (c *cluster) store(spec swarm.ServiceSpec, version uint64, conflict error) 
 	}
 	if c.differs(spec) {
 		specs := append(c.revisions[spec.Name], spec)
-		c.revisions[spec.Name], c.versions[spec.Name] = specs[max(len(specs)-3, 0):], version+1
+		c.revisions[spec.Name], c.versions[spec.Name] = specs[max(len(specs)-3, 0):], c.versions[spec.Name]+1
 	}
 	return nil
 }
@@ -200,12 +187,13 @@ func (*cluster) ImageList(context.Context, image.ListOptions) ([]image.Summary, 
 }
 
 func (c *cluster) call(_ context.Context, _, path string, in, out any) error {
-	if c.old && path != "/stacks/check" {
-		return errdefs.ErrNotImplemented
-	}
 	switch out := out.(type) {
-	case *satl.StackDeployed, *[]satl.Release:
-		return errdefs.ErrNotImplemented
+	case *satl.DeployStarted:
+		for _, s := range in.(*satl.StartDeploy).Services {
+			if err := c.store(s.Spec); err != nil {
+				return err
+			}
+		}
 	case *[]satl.Volume:
 		*out = c.volumes
 	case *[]string:
@@ -258,7 +246,7 @@ func (c *cluster) deploy(t *testing.T, text, secret string, resolve Resolve) (st
 		err = p.Announce(t.Context())
 	}
 	if err == nil {
-		err = p.WriteStep(t.Context(), p.Services)
+		_, err = p.Submit(t.Context(), 0)
 	}
 	if err == nil {
 		p.RemoveUnused(t.Context())
@@ -432,32 +420,10 @@ func TestImages(t *testing.T) {
 	}
 }
 
-func TestOlderDaemon(t *testing.T) {
-	c := newCluster()
-	c.old = true
-	c.rollOut(t, "a")
-	c.rollOut(t, "a")
-	if _, err := c.deploy(t, shop, "b", ResolveAlways); err == nil || !strings.Contains(err.Error(), "upgrade it") {
-		t.Errorf("a changed secret: %v", err)
-	}
-}
-
 func TestEmptyFileIsRefusedFirst(t *testing.T) {
 	c := newCluster()
 	if _, err := c.deploy(t, shop, "", ResolveAlways); err == nil || !strings.Contains(err.Error(), "secret shop_pw: its file is empty") || len(c.writes) > 0 {
 		t.Errorf("%v, wrote %q", err, c.writes)
-	}
-}
-
-func TestAtomicNeedsReleases(t *testing.T) {
-	c := newCluster()
-	p, _, err := c.plan(t, shop, "a", ResolveAlways)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.atomic = true
-	if err := p.WriteStep(t.Context(), p.Services); !errdefs.IsNotImplemented(err) || len(c.writes) > 0 {
-		t.Errorf("got %v, and wrote %q", err, c.writes)
 	}
 }
 
@@ -470,7 +436,7 @@ func TestSecretOfALaterDeployStays(t *testing.T) {
 		t.Fatal(err)
 	}
 	earlier.RemoveUnused(t.Context())
-	if err := later.WriteStep(t.Context(), later.Services); err != nil {
+	if _, err := later.Submit(t.Context(), 0); err != nil {
 		t.Error(err)
 	}
 }

@@ -39,7 +39,6 @@ type files struct {
 type file struct {
 	swarm.SecretSpec                // as declared
 	version          swarm.Secret   // the one with this content; without an ID until it is created
-	assumed          bool           // the daemon could not compare the content
 	earlier          []swarm.Secret // the versions that existed when the deploy was planned
 }
 
@@ -128,9 +127,7 @@ func (fs *files) chooseVersion(ctx context.Context, f *file) error {
 	if len(versions) > 0 {
 		last = number(versions[0])
 		same, err := fs.match(ctx, versions, f.Data)
-		if f.assumed = errdefs.IsNotImplemented(err); f.assumed {
-			same = []string{versions[0].ID}
-		} else if err != nil {
+		if err != nil {
 			return err
 		}
 		for _, o := range versions {
@@ -182,9 +179,7 @@ func (fs *files) store(ctx context.Context) error {
 				err = fs.storeVersion(ctx, f)
 			}
 		}
-		if f.assumed && errdefs.IsInvalidArgument(err) {
-			return fmt.Errorf("secret %s has changed, which this satld cannot roll out: upgrade it, or give the secret another name: %w", f.Name, err)
-		} else if err != nil {
+		if err != nil {
 			return fmt.Errorf("store %s %s: %w", fs.name, f.version.Spec.Name, err)
 		}
 	}
@@ -196,7 +191,7 @@ func (fs *files) storeVersion(ctx context.Context, f *file) (err error) {
 	case f.version.ID == "":
 		fs.daemon.say("Creating %s %s", fs.name, f.version.Spec.Name)
 		f.version.ID, err = fs.create(ctx, f.wanted())
-	case f.assumed, f.relabelled(): // an update is refused if the content differs
+	case f.relabelled():
 		err = fs.update(ctx, f.version.ID, f.version.Version, f.wanted())
 	}
 	return err

@@ -133,8 +133,7 @@ func (q *search) deployedIn(ctx context.Context, s *swarm.Service) (d *deployedI
 	}
 	d.own = d.id != "" && d.id == digestOf(d.ref)
 	revisions, err := q.daemon.Revisions(ctx, s.ID)
-	hasNone := errdefs.IsNotImplemented(err) || errdefs.IsNotFound(err) // the daemon is older, or the service is gone
-	if err != nil && !hasNone {
+	if err != nil && !errdefs.IsNotFound(err) { // the service may be gone
 		return nil, err
 	}
 	for _, r := range revisions {

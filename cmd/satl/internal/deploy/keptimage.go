@@ -23,10 +23,10 @@ import (
 func (d Daemon) hasData(ctx context.Context, s *swarm.Service) (bool, error) {
 	var details satl.Service
 	err := d.Call(ctx, http.MethodGet, "/services/"+s.ID, nil, &details)
-	if err != nil && !errdefs.IsNotImplemented(err) && !errdefs.IsNotFound(err) {
+	if err != nil && !errdefs.IsNotFound(err) {
 		return false, fmt.Errorf("find out whether service %s has data: %w", s.Spec.Name, err)
 	}
-	if details.HasData == nil { // the daemon is older, or the service is gone
+	if details.HasData == nil { // the daemon is of release 0.7.0, or the service is gone
 		return traits.OfRequest(&s.Spec).Stores(), nil
 	}
 	return *details.HasData, nil

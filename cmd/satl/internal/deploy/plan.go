@@ -15,7 +15,6 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/compose/convert"
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/filters"
@@ -35,7 +34,7 @@ const attempts = 5
 // Daemon is a connection to satld, and the output for the user.
 type Daemon struct {
 	client.APIClient
-	// Call sends a request to /satl/v1 + path. A daemon without that route causes errdefs.ErrNotImplemented.
+	// Call sends a request to /satl/v1 + path.
 	Call     func(ctx context.Context, method, path string, in, out any) error
 	Out, Err io.Writer
 }
@@ -78,7 +77,7 @@ type Stack struct {
 	Login   func(image string) (string, error)
 	Compose bool // replicas share their named volumes, and a single one keeps its unnamed ones
 	DryRun  bool // planning pulls no image
-	Atomic  bool // refuse a daemon that cannot roll the stack back
+	Atomic  bool // see satl.StartDeploy
 }
 
 // Plan is a checked stack, compared with the cluster.
@@ -95,9 +94,9 @@ type Plan struct {
 
 	missing  []string
 	atomic   bool
-	compose  bool               // see Stack.Compose
-	restarts bool               // see satl.StartDeploy
-	last     satl.StackDeployed // the result of the last step
+	compose  bool   // see Stack.Compose
+	restarts bool   // see satl.StartDeploy
+	id       string // of the submitted deploy, if it makes a release
 }
 
 // Filter selects the objects of a stack.
@@ -194,9 +193,6 @@ func (p *Plan) describeWarnings(ctx context.Context) error {
 	}
 	var out satl.StackWarnings
 	err := p.daemon.Call(ctx, http.MethodPost, "/stacks/warnings", &stack, &out)
-	if errdefs.IsNotImplemented(err) { // before satld 0.5.0
-		return nil
-	}
 	p.daemon.printWarnings(out.Warnings)
 	p.daemon.printDescriptions(out.Descriptions)
 	return err

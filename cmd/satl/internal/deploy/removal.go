@@ -32,7 +32,7 @@ func (r *Removal) Remove(ctx context.Context, group []swarm.Service) error {
 	if r.Daemon.Call(ctx, http.MethodPost, stackPath(r.Stack, "/deploy"), &step, &r.last) == nil {
 		return nil
 	}
-	// An earlier release, another deploy or the size of the transaction must not prevent a removal. Other errors recur below.
+	// Another deploy or the size of the transaction must not prevent a removal. Other errors recur below.
 	for _, s := range group {
 		if err := r.Daemon.ServiceRemove(ctx, s.ID); err != nil && !errdefs.IsNotFound(err) {
 			return fmt.Errorf("remove service %s: %w", s.Spec.Name, err)

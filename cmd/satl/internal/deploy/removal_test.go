@@ -33,7 +33,7 @@ func TestRemovalTakesOneRequestForEachGroup(t *testing.T) {
 		singles int
 	}{
 		{nil, []string{"", "first"}, 0},
-		{errdefs.ErrNotImplemented, []string{"", ""}, 500},
+		{errdefs.ErrConflict, []string{"", ""}, 500},
 	} {
 		var deploys []string
 		call := func(_ context.Context, _, _ string, in, out any) error {

@@ -33,7 +33,6 @@ type Service struct {
 	recreated bool // they are replaced on request
 	replaced  bool // they are replaced for a reason of its own, and not just with a dependency
 	repeated  bool // they have exited, and start again
-	written   bool
 }
 
 func (p *Plan) planServices(ctx context.Context, specs []swarm.ServiceSpec, stack Stack) error {
@@ -161,7 +160,7 @@ func (p *Plan) announce(ctx context.Context, s *Service) (err error) {
 		return nil
 	}
 	preview, previewErr := p.foresee(ctx, s)
-	if previewErr == nil { // an older daemon has none, and the update reports any other error
+	if previewErr == nil { // else the deploy reports the error
 		if s.forced, err = d.needsForce(ctx, s, preview); err != nil {
 			return err
 		}

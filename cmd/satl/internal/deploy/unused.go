@@ -20,9 +20,7 @@ type version struct {
 // errors: the next deploy tries again.
 func (p *Plan) RemoveUnused(ctx context.Context) {
 	unused, err := p.unusedVersions(ctx)
-	if errdefs.IsNotImplemented(err) {
-		p.daemon.warn("old versions of secrets and configs are kept: this satld cannot tell which of them a rollback needs")
-	} else if err != nil {
+	if err != nil {
 		p.daemon.warn("cannot find the unused versions of secrets and configs: %v", err)
 	}
 	for _, v := range unused {
@@ -56,8 +54,7 @@ func (p *Plan) unusedVersions(ctx context.Context) (unused []version, _ error) {
 		return nil, nil
 	}
 	releases, err := p.daemon.Releases(ctx, p.name) // they also have the services that were removed
-	none := errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err)
-	if err != nil && !none {
+	if err != nil && !errdefs.IsNotFound(err) {
 		return nil, err
 	}
 	for _, r := range releases {

@@ -54,7 +54,7 @@ func (p *Plan) Announce(ctx context.Context) error {
 }
 
 // Submit hands the whole deploy to the leader. It also sends unchanged services: the leader then retries what has
-// failed. timeout counts only if the deploy is atomic. An earlier leader causes errdefs.ErrNotImplemented.
+// failed. timeout counts only if the deploy is atomic.
 func (p *Plan) Submit(ctx context.Context, timeout time.Duration) (satl.DeployStatus, error) {
 	in := satl.StartDeploy{File: p.path, Remove: p.orphanNames(), Missing: p.missing, Atomic: p.atomic, Restart: p.restarts}
 	if p.atomic {
@@ -71,31 +71,19 @@ func (p *Plan) Submit(ctx context.Context, timeout time.Duration) (satl.DeploySt
 		p.daemon.warn("%s", note)
 	}
 	if !p.restarts { // else it has no release, and an earlier deploy has shown the warnings
-		p.last.Deploy = out.ID
+		p.id = out.ID
 		p.daemon.printWarnings(out.Warnings)
 		p.daemon.printDescriptions(out.Descriptions)
 	}
 	return out.DeployStatus, nil
 }
 
-func (p *Plan) send(ctx context.Context, step satl.DeployStack) error {
-	var result satl.StackDeployed
-	if err := p.daemon.Call(ctx, http.MethodPost, stackPath(p.name, "/deploy"), &step, &result); err != nil {
-		return err
+// Conclude tells the daemon which services have failed. The error is errdefs.ErrConflict if another deploy has come since.
+func (p *Plan) Conclude(ctx context.Context, failed []string) error {
+	if p.id == "" {
+		return nil
 	}
-	p.last = result
-	p.daemon.printWarnings(result.Warnings)
-	p.daemon.printDescriptions(result.Descriptions)
-	return nil
-}
-
-// Conclude tells the daemon which services have failed, and returns the deploy with its release, if it has one.
-// The error is errdefs.ErrConflict if another deploy has come since.
-func (p *Plan) Conclude(ctx context.Context, failed []string) (_ satl.StackDeployed, err error) {
-	if p.last.Deploy != "" { // else the daemon keeps no releases
-		err = p.send(ctx, satl.DeployStack{Deploy: p.last.Deploy, Failed: failed})
-	}
-	return p.last, err
+	return p.daemon.Call(ctx, http.MethodPost, stackPath(p.name, "/deploy"), &satl.DeployStack{Deploy: p.id, Failed: failed}, nil)
 }
 
 func (d Daemon) printWarnings(warnings []string) {

@@ -16,7 +16,6 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
 
-	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/cmdtree"
 	"satld/cmd/satl/internal/converge"
@@ -89,7 +88,6 @@ type Deployment struct {
 	Flags       *Flags
 	Stack       deploy.Stack
 	Renew       func(service string) bool
-	Stages      []compose.Stage // for a leader that cannot carry out a deploy; nil for one with all services
 	Wait, Quiet bool
 	Prune       bool   // remove the services that the file no longer has
 	Rebuild     bool   // also build the images that exist

@@ -38,7 +38,7 @@ func (w *deployWatch) firewalled(ctx context.Context) map[string]*satl.Problem {
 	}
 	status, err := apiclient.FetchStatus(ctx, w.Docker, apiclient.StatusTimeout, ids)
 	undone := errdefs.IsNotFound(err) // a rollback has removed one of them
-	if err != nil && !undone && !errdefs.IsNotImplemented(err) {
+	if err != nil && !undone {
 		output.PrintLine(w.Docker.Err(), "WARNING: cannot check whether a firewall drops the traffic of the services: %s", err.Error())
 	}
 	problems := map[string]*satl.Problem{}

@@ -24,13 +24,13 @@ import (
 // carryOut hands a plan to the leader, waits as long as is wanted, and reports the results. tidy runs before that report.
 func (w *deployWatch) carryOut(ctx context.Context, plan *deploy.Plan, tidy func(context.Context)) error {
 	w.watch(plan)
-	complete, err := w.submit(ctx)
-	summarize := w.Wait || !complete
+	err := w.submit(ctx)
+	summarize := w.Wait
 	switch {
-	case err != nil, !complete:
+	case err != nil:
 	case w.Wait:
 		w.await(ctx, (*watched).Pending)
-	case w.Stack.Compose && w.led():
+	case w.Stack.Compose:
 		summarize = !w.awaitStarts(ctx)
 	}
 	if ctx.Err() != nil {
@@ -53,23 +53,20 @@ func (w *deployWatch) carryOut(ctx context.Context, plan *deploy.Plan, tidy func
 	return cmp.Or(context.Cause(ctx), err) // a deploy that a signal has ended is no success
 }
 
-// submit begins the deploy. complete is false if it has ended early.
-func (w *deployWatch) submit(ctx context.Context) (complete bool, _ error) {
+// submit begins the deploy.
+func (w *deployWatch) submit(ctx context.Context) error {
 	var left time.Duration
 	if !w.deadline.IsZero() {
 		left = max(time.Until(w.deadline), time.Millisecond)
 	}
 	w.asked = time.Now()
 	status, err := w.plan.Submit(ctx, left)
-	if errdefs.IsNotImplemented(err) {
-		return w.writeStages(ctx)
-	}
 	w.follow(status)
-	return true, err
+	return err
 }
 
-// led reports whether the leader carries out the deploy.
-func (w *deployWatch) led() bool { return w.status.ID != "" }
+// submitted reports whether the leader has accepted the deploy.
+func (w *deployWatch) submitted() bool { return w.status.ID != "" }
 
 // undecided reports whether the leader may yet undo the deploy, whatever the client sees.
 func (w *deployWatch) undecided() bool { return w.Flags.Atomic && w.status.State == satl.DeployRunning }
@@ -88,7 +85,7 @@ func (w *deployWatch) sayInterrupted(ctx context.Context) {
 	text := "The deploy may be incomplete: repeat it."
 	if w.undecided() {
 		text = "The deploy continues in the background, and is rolled back if it fails."
-	} else if w.led() {
+	} else if w.submitted() {
 		text = "The deploy continues in the background."
 	}
 	output.PrintLine(w.Docker.Err(), "%s See: satl status %s", text, w.Stack.Name)
@@ -156,23 +153,20 @@ func (w *deployWatch) fail(ctx context.Context, cause error) error {
 		if len(w.culprits()) == 0 {
 			return cause
 		}
-		if _, err := w.conclude(ctx); err != nil && !errdefs.IsConflict(err) { // else the release is no longer this deploy's
+		if err := w.conclude(ctx); err != nil && !errdefs.IsConflict(err) { // else the release is no longer this deploy's
 			return fmt.Errorf("%w\nthe release was not marked as failed: %w", cause, err)
 		}
 		return cause
-	case !w.led():
-		return w.rollBackStack(ctx, cause)
+	case !w.submitted():
+		return cause
 	case w.status.Undo == "" && w.status.State == satl.DeploySuperseded:
 		return fmt.Errorf("%w\nnothing was rolled back", cause)
 	case w.status.Undo == "":
 		return fmt.Errorf("%w\nnothing was rolled back: %s", cause, w.status.Reason)
 	}
-	return w.undo(cause, func(back StackRollback) error { return back.watch(ctx, w.status.Undo) })
-}
-
-func (w *deployWatch) undo(cause error, rollBack func(StackRollback) error) error {
 	fmt.Fprintln(w.Docker.Out())
-	if err := rollBack(StackRollback{Docker: w.Docker, Stack: w.Stack.Name, Timeout: w.Flags.timeout}); err != nil {
+	back := StackRollback{Docker: w.Docker, Stack: w.Stack.Name, Timeout: w.Flags.timeout}
+	if err := back.watch(ctx, w.status.Undo); err != nil {
 		return fmt.Errorf("%w\nthe stack is not rolled back: %w", cause, err)
 	}
 	return fmt.Errorf("%w\nthe stack was rolled back", cause)
@@ -181,15 +175,14 @@ func (w *deployWatch) undo(cause error, rollBack func(StackRollback) error) erro
 // culprits returns the services that have failed, as far as only the client knows.
 func (w *deployWatch) culprits() (names []string) {
 	for _, s := range w.services {
-		ownFault, givenUp := s.Result == satl.ResultFailed && !s.Whole, s.Result == satl.ResultTimedOut && w.Flags.Atomic
-		if (ownFault || givenUp) && !s.concluded {
+		if s.Result == satl.ResultFailed && !s.Whole && !s.concluded {
 			names = append(names, s.Name)
 		}
 	}
 	return names
 }
 
-func (w *deployWatch) conclude(ctx context.Context) (satl.StackDeployed, error) {
+func (w *deployWatch) conclude(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, apiclient.StatusTimeout)
 	defer cancel()
 	return w.plan.Conclude(ctx, w.culprits())

@@ -35,7 +35,6 @@ func (d Deployment) WithProject(ctx context.Context, p *compose.Project, images 
 	if err := checkProject(p); err != nil {
 		return d, false, fmt.Errorf("nothing was deployed: %w", err)
 	}
-	d.Stages = p.Stages()
 	d.Stack = deploy.Stack{Name: p.Name, File: p.Stack, Resolve: d.Flags.Resolve(), Defines: p.Defines, Path: d.Path}
 	if d.Prune { // the services of inactive profiles stay
 		d.Stack.Remove = func(service string) bool { return !p.Defines(service) }

@@ -13,15 +13,11 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
-	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/converge"
-	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/output"
-	"satld/internal/model/progress"
-	"satld/internal/util/loop"
 )
 
 // StackRollback is one rollback of a stack.
@@ -59,7 +55,7 @@ func (b StackRollback) watch(ctx context.Context, id string) error {
 	if err != nil {
 		return fmt.Errorf("the outcome of the rollback is unknown: %w", err)
 	}
-	begun := satl.StackRolledBack{Returns: status.Returns, Finishes: true}
+	begun := satl.StackRolledBack{Returns: status.Returns}
 	begun.Deploy, begun.Release, begun.IDs = id, status.Release, map[string]string{}
 	for _, s := range status.Services {
 		if s.Remove {
@@ -83,22 +79,13 @@ func (b StackRollback) finish(ctx context.Context, begun satl.StackRolledBack) e
 	}
 	routing := converge.NewRouting(b.Docker)
 	err := b.await(ctx, begun, routing)
-	if begun.Finishes && ctx.Err() != nil {
+	if ctx.Err() != nil {
 		output.PrintLine(b.Docker.Err(), "The rollback continues in the background. See: satl status %s", b.Stack)
 	}
 	if err != nil {
 		return err
 	}
-	if begun.Finishes {
-		b.announce(begun.Kept, nil)
-	} else if len(begun.Kept) > 0 { // a leader before satld 0.6.0 leaves these to the client
-		if err := b.awaitDrained(ctx); err != nil {
-			return err
-		}
-		if _, err := b.send(ctx, satl.RollbackStack{Release: begun.Returns, After: begun.Deploy}); err != nil {
-			return err
-		}
-	}
+	b.announce(begun.Kept, nil)
 	obstacles, err := routing.Await(ctx, begun.Restored, deadline)
 	if err := cmp.Or(err, converge.Unrouted(obstacles)); err != nil {
 		return err
@@ -181,7 +168,7 @@ func (b StackRollback) await(ctx context.Context, begun satl.StackRolledBack, ro
 // show prints the progress of the restored services. It decides nothing: the leader judges the release.
 func (b StackRollback) show(ctx context.Context, board *converge.Board, causes *converge.Failures, ids []string) {
 	status, err := apiclient.FetchStatus(ctx, b.Docker, apiclient.WatchTimeout, ids)
-	if err != nil { // an older daemon has no diagnoses, and the wait itself reports one that is gone
+	if err != nil { // the wait itself reports a daemon that is gone
 		return
 	}
 	news := causes.News(ctx, status)
@@ -194,14 +181,12 @@ func (b StackRollback) show(ctx context.Context, board *converge.Board, causes *
 
 // current returns the current release, or none while the leader has more to write.
 func (b StackRollback) current(ctx context.Context, begun satl.StackRolledBack) (satl.Release, error) {
-	if begun.Finishes {
-		status, err := b.status(ctx, begun.Deploy)
-		if err != nil || status.State == satl.DeployRunning {
-			return satl.Release{}, err
-		}
-		if status.State == satl.DeploySuperseded {
-			return satl.Release{}, errdefs.ErrConflict.WithMessage(status.Reason)
-		}
+	status, err := b.status(ctx, begun.Deploy)
+	if err != nil || status.State == satl.DeployRunning {
+		return satl.Release{}, err
+	}
+	if status.State == satl.DeploySuperseded {
+		return satl.Release{}, errdefs.ErrConflict.WithMessage(status.Reason)
 	}
 	ctx, cancel := context.WithTimeout(ctx, apiclient.StatusTimeout)
 	defer cancel()
@@ -210,19 +195,4 @@ func (b StackRollback) current(ctx context.Context, begun satl.StackRolledBack) 
 		return satl.Release{}, err
 	}
 	return releases[len(releases)-1], err
-}
-
-// awaitDrained waits until the replaced tasks have finished their requests.
-func (b StackRollback) awaitDrained(ctx context.Context) error {
-	stopping := func(t swarm.Task) bool { return t.DesiredState == swarm.TaskStateShutdown && MayRun(t) }
-	for start := time.Now(); time.Since(start) < progress.DrainLimit; {
-		tasks, err := b.Docker.Client().TaskList(ctx, swarm.TaskListOptions{Filters: deploy.Filter(b.Stack)})
-		if err != nil || !slices.ContainsFunc(tasks, stopping) {
-			return err
-		}
-		if !loop.Sleep(ctx, RemovalPoll) {
-			return ctx.Err()
-		}
-	}
-	return nil
 }

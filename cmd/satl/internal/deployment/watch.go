@@ -115,7 +115,7 @@ func (w *deployWatch) await(ctx context.Context, awaited func(*watched) bool) {
 		board.Warn(polls.Note(err))
 		w.routing.Explain(ctx, board, w.ids((*watched).Pending))
 		open := slices.ContainsFunc(w.services, func(s *watched) bool { return !s.concluded && awaited(s) })
-		over := w.lost() || w.abandoned || w.status.State == satl.DeploySuperseded
+		over := w.abandoned || w.status.State == satl.DeploySuperseded
 		waiting := w.undecided() || open && !over
 		late := !w.deadline.IsZero() && time.Now().After(w.deadline) && !w.undecided()
 		switch {
@@ -228,11 +228,10 @@ func (w *deployWatch) judge(ctx context.Context, s *watched) (err error) {
 	if service.Version != s.version && !s.Seen.RolledBack() {
 		// An update does not return its version, and scaling raises it too. So compare the specs to detect another deploy.
 		preview, err := w.plan.Preview(ctx, s.planned)
-		old := errdefs.IsNotImplemented(err)
 		switch {
-		case err != nil && !old && !errdefs.IsInvalidArgument(err):
+		case err != nil && !errdefs.IsInvalidArgument(err):
 			return err
-		case old && s.version.Index != 0, preview.Restarts && len(preview.Changes) > 0:
+		case preview.Restarts && len(preview.Changes) > 0:
 			if w.rollbackHasBegun(ctx, s) {
 				return nil
 			}

@@ -51,7 +51,7 @@ func (p Project) Services(ctx context.Context) ([]swarm.Service, error) {
 func (p Project) Awaited(ctx context.Context) (names []string, _ error) {
 	var status satl.Status
 	err := p.Daemon.Call(ctx, http.MethodGet, "/status?service="+url.QueryEscape(p.Name), nil, &status)
-	if errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) { // the stack has no service, or the daemon is older
+	if errdefs.IsNotFound(err) { // the stack has no service
 		return nil, nil
 	}
 	for _, stack := range status.Stacks {

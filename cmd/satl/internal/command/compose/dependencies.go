@@ -70,8 +70,7 @@ func startDependencies(ctx context.Context, d deployment.Deployment, dependencie
 		var err error
 		switch kind {
 		case missing:
-			group := dependencies.Only(func(name string) bool { return slices.Contains(names, name) })
-			d.Stack.File, d.Stages = group.Stack, group.Stages()
+			d.Stack.File = dependencies.Only(func(name string) bool { return slices.Contains(names, name) }).Stack
 			err = d.Run(ctx)
 		case stopped:
 			names = slices.DeleteFunc(names, func(name string) bool { return replicas[name] == 0 })

@@ -65,7 +65,7 @@ func deployedFiles(ctx context.Context, docker command.Cli, stack string) (map[s
 		return nil, nil
 	}
 	releases, err := deployment.NewDaemon(docker).Releases(ctx, stack)
-	if errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) {
+	if errdefs.IsNotFound(err) {
 		return nil, nil
 	}
 	if len(releases) == 0 {

@@ -55,7 +55,7 @@ func newComposeStart(docker command.Cli, project inProject) *cobra.Command {
 				output.PrintLine(docker.Err(), "WARNING: service %s stays stopped: it is not in the file, or in no active profile", s.Spec.Name)
 			}
 		}
-		d := deployment.Deployment{Docker: docker, Flags: flags, Wait: flags.EditWaits(), Stack: deploy.Stack{Name: p.Name}, Stages: p.Stages()}
+		d := deployment.Deployment{Docker: docker, Flags: flags, Wait: flags.EditWaits(), Stack: deploy.Stack{Name: p.Name}}
 		return d.Edit(ctx, stopped, "Starting", withNewTasks(replicas))
 	})
 	return cmd

@@ -181,7 +181,7 @@ func printHealth(out io.Writer, s statuspage.Screen, h satl.Health, noTrunc bool
 	if _, err := fmt.Fprint(out, top); err != nil {
 		return err
 	}
-	d, p := h.Diagnosis, statuspage.Page{Screen: s} // an older daemon sends no diagnosis
+	d, p := h.Diagnosis, statuspage.Page{Screen: s}
 	if d.Problem != nil {
 		p.Add("", statuspage.StateInSentence(d, now)+":")
 		p.AddProblem(d.Problem)
