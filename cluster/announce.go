@@ -76,7 +76,7 @@ func (m *membership) receiveAnnouncement(ctx context.Context, caller string, fro
 	if err == nil && found != from {
 		return clones.Refusal(last)
 	}
-	if isAnswer(err) || last == from.Addr {
+	if err == nil || last == from.Addr {
 		return nil
 	}
 	if m.ledByAnother(caller) {

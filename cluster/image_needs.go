@@ -6,9 +6,6 @@ import (
 	"context"
 	"fmt"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"satld/cluster/internal/rpc"
 	"satld/internal/host/imageuse"
 )
@@ -16,11 +13,6 @@ import (
 // AskImageNeeds asks the leader how much the cluster needs the images with these IDs, digests and tags.
 func (l leaderClient) AskImageNeeds(ctx context.Context, names []string) (needs imageuse.Needs, err error) {
 	err = l.calls().AskLeader(ctx, rpc.CallGetImageNeeds, names, &needs)
-	if status.Code(err) == codes.Unimplemented && l.calls().Quorum == nil {
-		// The leader has an earlier release, and a worker has no store that would tell more.
-		refs, err := l.AskServiceImages(ctx, names)
-		return imageuse.Require(refs), err
-	}
 	if err != nil {
 		return needs, fmt.Errorf("ask the leader which images are needed: %w", err)
 	}

@@ -90,14 +90,13 @@ func (l leaderClient) Promote(ctx context.Context, serviceID string) error {
 	return l.calls().AskLeader(ctx, rpc.CallPromote, serviceID, nil)
 }
 
-// DeployStack writes services of a stack in one transaction, on a manager. With a leader of an earlier
-// release, the code is Unimplemented.
+// DeployStack writes services of a stack in one transaction, on a manager.
 func (l leaderClient) DeployStack(ctx context.Context, step stacks.Step) (result stacks.Result, err error) {
 	err = l.calls().AskLeader(ctx, rpc.CallDeployStack, step, &result)
 	return result, err
 }
 
-// RunDeploy begins or continues a deploy, on a manager. With a leader of an earlier release, the code is Unimplemented.
+// RunDeploy begins or continues a deploy, on a manager.
 func (l leaderClient) RunDeploy(ctx context.Context, in deploys.Request) (out satl.DeployStatus, err error) {
 	err = l.calls().AskLeader(ctx, rpc.CallRunDeploy, in, &out)
 	return out, err
@@ -151,13 +150,4 @@ func (l leaderClient) FetchImage(ctx context.Context, ref string) error {
 			return err
 		}
 	}
-}
-
-// AskServiceImages asks the leader for those of its ServiceImages that are pinned to one of the digests. So a worker
-// learns nothing about images that it does not have.
-func (l leaderClient) AskServiceImages(ctx context.Context, digests []string) (refs []string, err error) {
-	if err := l.calls().AskLeader(ctx, rpc.CallGetImages, digests, &refs); err != nil {
-		return nil, fmt.Errorf("ask the leader which images services need: %w", err)
-	}
-	return refs, nil
 }

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -59,7 +58,6 @@ func (h *leaderHandlers) register(calls map[string]rpc.Call) {
 	calls[rpc.CallReportVolumes] = rpc.Handle(rpc.AnyNode, h.volumes.Receive)
 	calls[rpc.CallFetchImage] = rpc.Perform(rpc.AnyNode, h.fetchImage)
 	calls[rpc.CallGetNeeded] = rpc.Handle(rpc.AnyNode, h.neededVolumes)
-	calls[rpc.CallGetImages] = rpc.Handle(rpc.AnyNode, h.serviceImages)
 	calls[rpc.CallGetImageNeeds] = rpc.Handle(rpc.AnyNode, h.imageNeeds)
 	calls[rpc.CallReportKeys] = rpc.Perform(rpc.AnyNode, h.receiveKeys)
 	calls[rpc.CallReportUsed] = rpc.Perform(rpc.AnyNode, h.receiveUsed)
@@ -241,16 +239,6 @@ func ServiceImages(s *store.MemoryStore) (refs []string, err error) {
 		}
 	}
 	return refs, nil
-}
-
-func (h *leaderHandlers) serviceImages(_ context.Context, _ string, digests []string) ([]string, error) {
-	refs, err := ServiceImages(h.store)
-	slices.Sort(digests)
-	return slices.DeleteFunc(refs, func(ref string) bool {
-		_, digest, pinned := strings.Cut(ref, "@")
-		_, asked := slices.BinarySearch(digests, digest)
-		return !pinned || !asked
-	}), err
 }
 
 func (h *leaderHandlers) setTaskReady(_ context.Context, _ string, in taskReadiness) error {

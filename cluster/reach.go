@@ -53,11 +53,8 @@ func (m *membership) checkJoiner(ctx context.Context, caller string, in addrChec
 // answers reports whether a node answers at an address.
 func answers(ctx context.Context, conns *rpc.Conns, p api.Peer) bool {
 	_, err := clones.Identify(ctx, conns, p.NodeID, p.Addr)
-	return isAnswer(err)
+	return err == nil
 }
-
-// isAnswer reports whether a call has reached its node, whose release may not know the call.
-func isAnswer(err error) bool { return err == nil || status.Code(err) == codes.Unimplemented }
 
 // otherNodes returns the nodes in a store that have an address and whose status is selected, except self.
 func otherNodes(s *store.MemoryStore, self string, selects func(api.NodeStatus) bool) (nodes []api.Peer) {
@@ -90,7 +87,7 @@ func (c nodeCaller) Identify(ctx context.Context, nodeID, addr string) (clones.I
 // Reaches implements dispatch.Nodes. Another node has to check the leader's own address.
 func (c nodeCaller) Reaches(ctx context.Context, nodeID, addr string) bool {
 	if nodeID != c.self {
-		return isAnswer(c.conns.CallNode(ctx, nodeID, addr, rpc.CallPing, struct{}{}, nil))
+		return c.conns.CallNode(ctx, nodeID, addr, rpc.CallPing, struct{}{}, nil) == nil
 	}
 	witnesses := otherNodes(c.store, c.self, func(s api.NodeStatus) bool { return s.State == api.NodeStatus_READY && s.Message == "" })
 	if len(witnesses) == 0 {

@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"maps"
 	"slices"
 	"testing"
 
@@ -29,7 +30,8 @@ func TestWorkerLearnsServiceImages(t *testing.T) {
 	for _, c := range []struct{ has, want []string }{
 		{[]string{"3", "2", "1"}, []string{"new@2", "old@1"}}, {[]string{"1"}, []string{"old@1"}}, {nil, nil},
 	} {
-		if got, err := worker.AskServiceImages(t.Context(), c.has); err != nil || !slices.Equal(got, c.want) {
+		needs, err := worker.AskImageNeeds(t.Context(), c.has)
+		if got := slices.Sorted(maps.Keys(needs.Refs)); err != nil || !slices.Equal(got, c.want) {
 			t.Errorf("with %q: got %q, %v", c.has, got, err)
 		}
 	}

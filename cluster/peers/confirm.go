@@ -35,7 +35,7 @@ func (s Items) Receipt(r Report) Receipt {
 }
 
 // ErrCannotConfirm is the error of Confirmer.Send for a node that is not worth waiting for: it
-// is out of reach, has only just started, or is of a release without receipts.
+// is out of reach, or has only just started.
 var ErrCannotConfirm = errors.New("node cannot confirm reports")
 
 const (

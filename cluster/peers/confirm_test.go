@@ -42,7 +42,7 @@ func TestConfirm(t *testing.T) {
 		{"alone", []string{"hangs"}, 0, ""},
 		{"calm", []string{"self", "quick"}, 0, ""},
 		{"slow packet filter", []string{"self", "quick", "slow"}, 3 * time.Second, ""},
-		{"older release", []string{"self", "old"}, 0, ""},
+		{"just started", []string{"self", "new"}, 0, ""},
 		{"lost meanwhile", []string{"self", "lost"}, time.Second, ""},
 		{"no answer", []string{"self", "hangs"}, time.Minute, "node hangs: context deadline exceeded"},
 		{"store is behind", []string{"self", "behind"}, 2 * time.Second, ""},
@@ -59,7 +59,7 @@ func TestConfirm(t *testing.T) {
 				switch {
 				case node == "slow":
 					time.Sleep(3 * time.Second)
-				case node == "old":
+				case node == "new":
 					return Receipt{}, ErrCannotConfirm
 				case node == "lost":
 					time.Sleep(time.Second)
@@ -113,15 +113,12 @@ func TestStages(t *testing.T) {
 	table := traffic.New(traffic.Config{Logger: quiet})
 	sequence := NewReportSequence("b")
 	current := func() Report { r, _ := sequence.Current(table.LocalBackends); return r }
-	stripped := func(r Report) Report { r.Stages = nil; return r } // by an older manager
 	if err := errors.Join(table.Put(t.Context(), task("a", "t", true).Backend), table.Withdraw(t.Context(), "t")); err != nil {
 		t.Fatal(err)
 	}
 	withdrawn := Observation{}.Receive(current())
 	table.SetStage("t", traffic.HandedOver)
 	r := current()
-	later := stripped(r)
-	later.Seq++
 	for _, c := range []struct {
 		name  string
 		down  bool
@@ -130,8 +127,6 @@ func TestStages(t *testing.T) {
 	}{
 		{"reported", false, withdrawn.Receive(r), traffic.HandedOver},
 		{"forwarded", false, withdrawn.receiveForwarded(r), traffic.HandedOver},
-		{"first through an older manager", false, withdrawn.receiveForwarded(stripped(r)).Receive(r), traffic.HandedOver},
-		{"then through an older manager", false, withdrawn.Receive(r).receiveForwarded(stripped(r)).receiveForwarded(later), traffic.HandedOver},
 		{"ended", false, withdrawn.Receive(Report{Boot: "b", Seq: 9}), traffic.Ended},
 		{"down", true, withdrawn.Missed(), traffic.Ended},
 	} {

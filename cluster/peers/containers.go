@@ -69,7 +69,7 @@ func (r Report) Attached(stored map[string][]traffic.Endpoint) []traffic.Backend
 }
 
 // keepContainers gives the nodes in a change the containers that they have in an earlier directory, if
-// the change knows nothing about them. Its manager may have just started, or be of an older release.
+// the change knows nothing about them. Its manager may have just started.
 func keepContainers(change, earlier Items) {
 	for k, v := range change {
 		if before := earlier[k].Node; before != nil && v.Node != nil && v.Node.Containers == nil {

@@ -39,7 +39,7 @@ const (
 // daemon is busy or restarts. If it does not, the watcher suspects the node and alerts the
 // others. Each of them then knocks itself, so no node can make another one suspect a third.
 // Time in which the watcher itself was held up does not count. It also takes over the duty of nodes
-// that are lost or of an older release.
+// that are lost or do not watch.
 type Detector struct {
 	Self string
 	// Addr is this node's address; optional. While the others know another one, their alerts get lost, so it watches more nodes.

@@ -56,7 +56,7 @@ type Part[I Item | json.RawMessage] struct {
 	More bool `json:",omitempty"`
 	// Stale means that the manager's store may miss changes.
 	Stale bool `json:",omitempty"`
-	// Index is the index in the raft log at which the store has last changed the directory. Earlier releases send none.
+	// Index is the index in the raft log at which the store has last changed the directory. Releases before 0.7.0 send none.
 	Index uint64 `json:",omitempty"`
 }
 
@@ -91,7 +91,6 @@ type Directory struct {
 	seq     uint64 // of the last item in the log
 	dropped uint64 // Seq of the last removal that is not in the log
 	tidied  int    // length of the log after the last tidy
-	page    Page   // of the last Read
 	changed loop.Signal
 	answers *rate.Limiter
 }
@@ -144,14 +143,13 @@ func (d *Directory) tidy() {
 	d.tidied = len(d.log)
 }
 
-// await waits until there is a directory for which differs is true, but at most for DirectoryWait.
-// It calls differs with the lock held.
-func (d *Directory) await(ctx context.Context, differs func() bool) error {
+// await waits until the directory has changes after a cursor, but at most for DirectoryWait.
+func (d *Directory) await(ctx context.Context, c Cursor) error {
 	limit := time.NewTimer(DirectoryWait)
 	defer limit.Stop()
 	for {
 		d.mu.Lock()
-		ready, changed, answers := d.items != nil && differs(), d.changed.Next(), d.answers
+		ready, changed, answers := c.Boot != d.Boot || c.Seq != d.seq, d.changed.Next(), d.answers
 		d.mu.Unlock()
 		if ready {
 			return answers.Wait(ctx)
@@ -174,7 +172,7 @@ func (d *Directory) ReadAfter(ctx context.Context, c Cursor) (p Part[json.RawMes
 	if missing {
 		return p, ErrNoDirectory
 	}
-	if err := d.await(ctx, func() bool { return c.Boot != d.Boot || c.Seq != d.seq }); err != nil {
+	if err := d.await(ctx, c); err != nil {
 		return p, err
 	}
 	d.mu.Lock()
@@ -203,23 +201,6 @@ func (d *Directory) ReadAfter(ctx context.Context, c Cursor) (p Part[json.RawMes
 	}
 	return p, nil
 }
-
-// Read returns the whole directory, for workers of earlier releases, as soon as its version is not
-// the known one, or unchanged after DirectoryWait. A caller that has no version yet passes "".
-func (d *Directory) Read(ctx context.Context, known string) (Page, error) {
-	if err := d.await(ctx, func() bool { return d.version() != known }); err != nil {
-		return Page{}, err
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.items != nil && d.page.Version != d.version() {
-		d.page = d.items.Page()
-		d.page.Version = d.version()
-	}
-	return d.page, nil
-}
-
-func (d *Directory) version() string { return fmt.Sprintf("%s/%d", d.Boot, d.seq) }
 
 // LatestPage holds the newest page. It is safe for concurrent use.
 type LatestPage struct {

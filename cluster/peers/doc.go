@@ -11,8 +11,7 @@
 // None of this is shared with other nodes. A node that the leader marks down keeps its traffic while it answers polls.
 //
 // All of these pass on only what has changed, as Items. A task that has no overlay address, and
-// that no other task requires, is not in the directory, and its changes reach no worker. Nodes of
-// earlier releases exchange the whole directory as a Page.
+// that no other task requires, is not in the directory, and its changes reach no worker.
 //
 // The package does no I/O of its own: package peertraffic carries the calls, and
 // package traffic acts on the results.

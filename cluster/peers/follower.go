@@ -4,7 +4,6 @@ package peers
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"sync/atomic"
@@ -26,16 +25,13 @@ const (
 	leaveInterval = 5 * time.Second
 )
 
-// ErrOnlyPages is the error of Follower.Ask for a manager of a release that sends only whole pages.
-var ErrOnlyPages = errors.New("manager sends only whole directories")
-
 // Request asks for a Part.
 type Request struct {
 	After Cursor
 	// Current makes a manager that is stale refuse, because the reader has such a one already.
 	Current bool `json:",omitempty"`
 	// MinIndex is the Part.Index of the directory that the reader has. A manager whose store is older refuses, unless
-	// the leader confirms that store, as after a restore. Earlier releases ignore it.
+	// the leader confirms that store, as after a restore.
 	MinIndex uint64 `json:",omitempty"`
 }
 
@@ -45,8 +41,6 @@ type Follower struct {
 	Select func(except ...string) (string, error)
 	// Ask calls Directory.ReadAfter on a manager.
 	Ask func(ctx context.Context, addr string, r Request) (Part[Item], error)
-	// AskPage calls Directory.Read on a manager.
-	AskPage func(ctx context.Context, addr, known string) (Page, error)
 	// OnChange gets each change, which leads from one point of a manager's store to another. The
 	// first one is the whole directory.
 	OnChange func(change Items)
@@ -57,7 +51,6 @@ type Follower struct {
 	have    Items // nil before the first change
 	manager string
 	cursor  Cursor
-	version string    // of the last Page, if that is what it has
 	parts   Items     // read so far, while more follow
 	whole   bool      // parts are those of a whole directory
 	stale   bool      // according to the manager's last answer
@@ -113,15 +106,8 @@ func (f *Follower) read(ctx context.Context) (err error) {
 		f.take(part)
 		return nil
 	}
-	// This also leaves a manager of an earlier release, which would not say that it is stale.
 	f.manager, f.stale = "", false
-	if errors.Is(err, ErrOnlyPages) {
-		err = f.readPage(ctx, addr)
-	}
-	if err != nil {
-		return fmt.Errorf("manager %s: %w", addr, err)
-	}
-	return nil
+	return fmt.Errorf("manager %s: %w", addr, err)
 }
 
 // leave changes to another manager, and reports whether it found one that is not stale.
@@ -158,16 +144,7 @@ func (f *Follower) take(p Part[Item]) {
 		f.parts.Replacing(f.have)
 	}
 	f.pass(f.parts)
-	f.parts, f.version = nil, ""
-}
-
-func (f *Follower) readPage(ctx context.Context, addr string) error {
-	page, err := f.AskPage(ctx, addr, f.version)
-	if err == nil && page.Version != "" && page.Version != f.version {
-		f.pass(page.Items().Replacing(f.have))
-		f.cursor, f.parts, f.version = Cursor{}, nil, page.Version
-	}
-	return err
+	f.parts = nil
 }
 
 // pass passes on what a change changes.

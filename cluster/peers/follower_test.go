@@ -19,12 +19,12 @@ import (
 )
 
 // A follower only ever has versions of a manager's directory, and gets the last one: while that changes
-// between parts, after long absences, and across managers of both protocols.
+// between parts, after long absences, and across managers.
 func TestFollowerHasWholeVersions(t *testing.T) {
 	for seed := range uint64(4) {
 		synctest.Test(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
-			managers := map[string]*Directory{"a": {Boot: "a"}, "b": {Boot: "b"}, "old": {Boot: "old"}}
+			managers := map[string]*Directory{"a": {Boot: "a"}, "b": {Boot: "b"}}
 			long := strings.Repeat("x", partSize/5)
 			stored, have := Page{}.Items(), make(Items)
 			write := func() {
@@ -42,13 +42,9 @@ func TestFollowerHasWholeVersions(t *testing.T) {
 			}
 			f := &Follower{
 				Log:      quiet,
-				Select:   func(...string) (string, error) { return []string{"a", "a", "b", "old"}[random.IntN(4)], nil },
-				AskPage:  func(ctx context.Context, addr, known string) (Page, error) { return managers[addr].Read(ctx, known) },
+				Select:   func(...string) (string, error) { return []string{"a", "a", "b"}[random.IntN(3)], nil },
 				OnChange: have.Apply,
 				Ask: func(ctx context.Context, addr string, r Request) (part Part[Item], err error) {
-					if addr == "old" {
-						return part, ErrOnlyPages
-					}
 					if random.IntN(15) == 0 {
 						return part, errors.New("no answer")
 					}
@@ -98,10 +94,11 @@ func TestUnreadableDirectoryIsAWarning(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var log strings.Builder
 			f := &Follower{
-				Log:     slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})),
-				Select:  func(...string) (string, error) { return "m", nil },
-				Ask:     func(context.Context, string, Request) (Part[Item], error) { return Part[Item]{}, ErrOnlyPages },
-				AskPage: func(context.Context, string, string) (Page, error) { return Page{}, errors.New("message too large") },
+				Log:    slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})),
+				Select: func(...string) (string, error) { return "m", nil },
+				Ask: func(context.Context, string, Request) (Part[Item], error) {
+					return Part[Item]{}, errors.New("message too large")
+				},
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), wait)
 			defer cancel()

@@ -54,7 +54,7 @@ type Value struct {
 // Cluster is what a directory says about the cluster as a whole.
 type Cluster struct {
 	Ring   wireguard.Ring
-	Claims bool // false if the manager is too old to know of claims
+	Claims bool // false in a directory that a release without claims has saved
 }
 
 // gone reports whether v is the zero Value.
@@ -112,9 +112,8 @@ func (e *Entry) Key() Key {
 	return Key{KindEntry, cmp.Or(e.Backend.TaskID, e.Backend.ContainerID, e.NodeID)}
 }
 
-// Page is one version of a whole directory, which is how earlier releases exchange it.
+// Page is a whole directory, which is how a node saves it.
 type Page struct {
-	Version string // unique across managers, and across runs of a manager's daemon
 	Nodes   []Peer
 	Entries []Entry
 	// Services have only names and networks, which stay theirs while they have no tasks.
@@ -147,7 +146,7 @@ func (p Page) Items() Items {
 	return s
 }
 
-// Page returns a directory as a page without a version.
+// Page returns a directory as a page.
 func (s Items) Page() (p Page) {
 	if c := s[Key{Kind: KindCluster}].Cluster; c != nil {
 		if p.Keys.Ring = c.Ring; c.Claims {

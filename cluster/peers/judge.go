@@ -95,14 +95,8 @@ func (o Observation) accept(r Report, newer bool) Observation {
 	switch {
 	case r.Boot != o.report.Boot:
 		o.previousBoot = o.report.Boot
-	case r.Seq == o.report.Seq && r.asComplete(o.report):
-		o.report = r // the first copy may have come through an older manager
-		return o
 	case r.Seq <= o.report.Seq:
 		return o
-	case r.Stages == nil:
-		r.Stages = maps.Clone(o.report.Stages)
-		maps.DeleteFunc(r.Stages, func(id string, _ traffic.Stage) bool { return r.Tasks[id] != Out })
 	}
 	o.overtaken = maps.Clone(o.overtaken)
 	maps.DeleteFunc(o.overtaken, func(id string, _ bool) bool { return r.Tasks[id].started() })

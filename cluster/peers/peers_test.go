@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -379,68 +378,5 @@ func TestReporter(t *testing.T) {
 		}
 		cancel()
 		synctest.Wait()
-	})
-}
-
-func TestDirectory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		one, two := &Directory{Boot: "1"}, &Directory{Boot: "2"}
-		var mu sync.Mutex
-		from := one
-		var got [][]string
-		r := &DirectoryReader{Log: quiet,
-			Ask: func(ctx context.Context, known string) (Page, error) {
-				mu.Lock()
-				d := from
-				mu.Unlock()
-				if d == nil {
-					return Page{}, errors.New("no manager")
-				}
-				return d.Read(ctx, known)
-			},
-			OnPage: func(page Page) {
-				ids := map[string]bool{}
-				for _, e := range page.Entries {
-					ids[e.Backend.TaskID] = true
-				}
-				mu.Lock()
-				defer mu.Unlock()
-				got = append(got, slices.Sorted(maps.Keys(ids)))
-			}}
-		go r.Run(ctx)
-		synctest.Wait()
-		entry := func(id string) Entry {
-			return Entry{NodeID: "a", Host: "10.0.0.1", Backend: task("a", id, true).Backend}
-		}
-		begun := time.Now()
-		one.Set(Page{Entries: []Entry{entry("x")}})
-		synctest.Wait()
-		one.Set(Page{Entries: []Entry{entry("x")}}) // nothing new
-		synctest.Wait()
-		one.Set(Page{Entries: []Entry{entry("x"), entry("y")}})
-		synctest.Wait()
-		if time.Since(begun) != 0 || len(got) != 2 || !slices.Equal(got[1], []string{"x", "y"}) {
-			t.Fatalf("%v after %v", got, time.Since(begun))
-		}
-		// Another manager has its own directory, with the same number.
-		two.Set(Page{})
-		two.Set(Page{Entries: []Entry{entry("z")}})
-		mu.Lock()
-		from = nil
-		mu.Unlock()
-		one.Set(Page{}) // ends the wait there
-		synctest.Wait()
-		mu.Lock()
-		from = two
-		mu.Unlock()
-		time.Sleep(time.Second)
-		synctest.Wait()
-		mu.Lock()
-		defer mu.Unlock()
-		if last := got[len(got)-1]; !slices.Equal(last, []string{"z"}) {
-			t.Errorf("%v", got)
-		}
 	})
 }

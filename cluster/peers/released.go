@@ -4,10 +4,8 @@ package peers
 
 import (
 	"context"
-	"log/slog"
 
 	"satld/internal/model/condition"
-	"satld/internal/util/loop"
 	"satld/traffic"
 )
 
@@ -108,36 +106,4 @@ func (d *Directory) Set(page Page) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.update(page.Items().Replacing(d.items))
-}
-
-// DirectoryReader follows the directory of any manager that answers, in whole pages. A Follower
-// reads only what has changed.
-type DirectoryReader struct {
-	// Ask calls Directory.Read on any manager.
-	Ask func(ctx context.Context, known string) (Page, error)
-	// OnPage is called with the whole directory at each change.
-	OnPage func(page Page)
-	Log    *slog.Logger
-}
-
-// Run follows the directory until ctx is done. While no manager answers, the last
-// page remains valid.
-func (r *DirectoryReader) Run(ctx context.Context) error {
-	version := ""
-	for ctx.Err() == nil {
-		bounded, cancel := context.WithTimeout(ctx, readTimeout)
-		page, err := r.Ask(bounded, version)
-		cancel()
-		switch {
-		case ctx.Err() != nil:
-			return nil
-		case err != nil:
-			r.Log.Debug("cannot read the directory of a manager", "err", err)
-			loop.Sleep(ctx, readRetry)
-		case page.Version != version:
-			version = page.Version
-			r.OnPage(page)
-		}
-	}
-	return nil
 }

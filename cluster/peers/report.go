@@ -19,7 +19,7 @@ type State string
 const (
 	Serving   State = "serving"
 	Unhealthy State = "unhealthy" // withdrawn for its health alone: a service that fails open may use it
-	Standby   State = "standby"   // a canary that would serve if it were promoted; Out to earlier releases
+	Standby   State = "standby"   // a canary that would serve if it were promoted
 	Out       State = "out"       // starting, withdrawn or stopping
 )
 
@@ -34,17 +34,16 @@ type Report struct {
 	Boot string
 	Seq  uint64
 	// Urgent is the Seq of the last report that changed something that other nodes need. They may
-	// have seen that, even if a later report has undone it. It is 0 from earlier releases.
+	// have seen that, even if a later report has undone it.
 	Urgent uint64           `json:",omitempty"`
 	Tasks  map[string]State // by task ID
-	// Stages has the tasks that are being stopped. It is nil, not empty, if the report was
-	// made or forwarded by a release without stages.
+	// Stages has the tasks that are being stopped.
 	Stages map[string]traffic.Stage
 	// Listens has traffic.Backend.Listens of such tasks.
 	Listens map[string][]uint16 `json:",omitempty"`
-	// Failing has the tasks that fail the checks for ejection, or are in their penalty time. To earlier releases they just serve.
+	// Failing has the tasks that fail the checks for ejection, or are in their penalty time.
 	Failing map[string]bool `json:",omitempty"`
-	// Remarks has the tasks about which there is more to say. Earlier releases drop it.
+	// Remarks has the tasks about which there is more to say.
 	Remarks map[string]remark `json:",omitempty"`
 	// Containers are by ID. Managers forward them in Peer.Containers instead.
 	Containers map[string]Container
@@ -68,13 +67,6 @@ func (r Report) checks(taskID string) condition.Checks {
 		return condition.InPenalty
 	}
 	return condition.ChecksFail
-}
-
-// asComplete reports whether a copy of a report has all that another one has. A manager of an earlier release
-// drops the fields that it does not know.
-func (r Report) asComplete(other Report) bool {
-	lacksSome := len(r.Listens) < len(other.Listens) || len(r.Failing) < len(other.Failing) || len(r.Remarks) < len(other.Remarks)
-	return r.Stages != nil && !lacksSome
 }
 
 // is reports whether two reports are the same one.

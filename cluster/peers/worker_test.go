@@ -4,6 +4,7 @@ package peers
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -48,9 +49,20 @@ func TestWorkerAsks(t *testing.T) {
 			w.set(func() { asked[p.Addr]++ })
 			return ask(ctx, p)
 		}
-		r := &DirectoryReader{Log: quiet, Ask: manager.Read, OnPage: latest.Set}
-		go r.Run(ctx)
+		have := make(Items)
+		f := &Follower{
+			Log:      quiet,
+			Select:   func(...string) (string, error) { return "m", nil },
+			OnChange: func(change Items) { have.Apply(change); latest.Set(have.Page()) },
+			Ask: func(ctx context.Context, _ string, r Request) (part Part[Item], err error) {
+				sent, readErr := manager.ReadAfter(ctx, r.After)
+				body, err := Encode(sent)
+				return part, errors.Join(readErr, err, json.Unmarshal(body, &part))
+			},
+		}
 		page(report(1, Serving), false)
+		go f.Run(ctx)
+		synctest.Wait()
 		go o.Run(ctx)
 		synctest.Wait()
 		begun := time.Now()

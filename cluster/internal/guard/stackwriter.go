@@ -55,7 +55,7 @@ func (w *stackWriter) writeAll(ctx context.Context) error {
 	for _, spec := range w.specs {
 		err := w.write(ctx, spec)
 		if refusal, ok := status.FromError(err); err != nil && ok {
-			// SwarmKit refuses a change of the mode as unimplemented, which would pass for an older leader.
+			// SwarmKit refuses a change of the mode as unimplemented, but it is the request that is wrong.
 			err = fault.Invalid("%s", refusal.Message())
 		}
 		if err != nil {

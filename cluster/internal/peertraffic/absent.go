@@ -15,9 +15,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
 	"satld/internal/host/atomicfile"
@@ -221,12 +218,12 @@ func (t *Exchange) findAbsent(ctx context.Context, nodes []peers.Peer) map[strin
 	return absent
 }
 
-// confirms reports whether a node's packet filter holds this node's report, or its release is too old to say.
+// confirms reports whether a node's packet filter holds this node's report.
 func (t *Exchange) confirms(ctx context.Context, p peers.Peer) bool {
 	ctx, cancel := context.WithTimeout(ctx, t.Settings.Timeout)
 	defer cancel()
 	err := t.Conns.CallNode(ctx, p.ID, p.Addr, rpc.CallConfirm, t.Confirmer.Report(), new(peers.Receipt))
-	return err == nil || status.Code(err) == codes.Unimplemented
+	return err == nil
 }
 
 func (t *Exchange) machineRuns(ctx context.Context, p peers.Peer) bool {

@@ -3,7 +3,6 @@
 package peertraffic
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -29,7 +28,7 @@ type changes = func(reported map[string]peers.Report) (peers.Items, <-chan struc
 // loan is the directory of another manager.
 type loan struct {
 	pending
-	index atomic.Uint64 // see peers.Part; 0 while only earlier releases have answered
+	index atomic.Uint64 // see peers.Part
 	// replaces is the highest index of a directory that the loan may replace. It exceeds index if the lender has
 	// accepted a higher Request.MinIndex, as after a restore.
 	replaces atomic.Uint64
@@ -89,13 +88,10 @@ func (t *Exchange) newBorrower(loan *loan) *peers.Follower {
 		}
 		part, err := ask(ctx, addr, r)
 		if err == nil && !part.More {
-			loan.index.Store(cmp.Or(part.Index, loan.index.Load()))
+			loan.index.Store(part.Index)
 			loan.replaces.Store(max(part.Index, r.MinIndex))
 		}
 		return part, err
-	}
-	f.AskPage = func(context.Context, string, string) (peers.Page, error) {
-		return peers.Page{}, peers.ErrOnlyPages // such a manager does not say whether it is stale
 	}
 	f.Select = func(except ...string) (string, error) {
 		others := slices.DeleteFunc(slices.Sorted(slices.Values(t.Managers())), func(addr string) bool {

@@ -46,16 +46,15 @@ type simulation struct {
 
 // simulatedNode is the Table and the Conns of an Exchange.
 type simulatedNode struct {
-	sim        *simulation
-	exchange   *Exchange
-	old, stale atomic.Bool // it has only the calls of earlier releases; its store is out of date
-	stop       func()
-	hangs      atomic.Bool
-	index      atomic.Uint64 // of its store
-	thawed     atomic.Bool   // no leader confirms its store, although it is not stale
-	unordered  atomic.Bool   // it knows no indexes, like release 0.6.0
-	reads      atomic.Int64
-	polls      atomic.Int64 // that it was sent
+	sim      *simulation
+	exchange *Exchange
+	stale    atomic.Bool // its store is out of date
+	stop     func()
+	hangs    atomic.Bool
+	index    atomic.Uint64 // of its store
+	thawed   atomic.Bool   // no leader confirms its store, although it is not stale
+	reads    atomic.Int64
+	polls    atomic.Int64 // that it was sent
 
 	mu      sync.Mutex
 	own     []traffic.Backend
@@ -203,7 +202,7 @@ func (n *simulatedNode) answer(ctx context.Context, caller, name string, request
 	if name == rpc.CallGetServing {
 		n.polls.Add(1)
 	}
-	switch e, old := n.exchange, n.old.Load(); {
+	switch e := n.exchange; {
 	case n.hangs.Load():
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -213,16 +212,9 @@ func (n *simulatedNode) answer(ctx context.Context, caller, name string, request
 		return serve(ctx, caller, request, func(ctx context.Context, caller string, r peers.Report) (*struct{}, error) {
 			return nil, e.receiveReport(ctx, caller, r)
 		})
-	case name == rpc.CallGetServing && old:
-		r, _ := e.Reports.Current(n.LocalBackends)
-		return json.Marshal(r)
 	case name == rpc.CallGetServing:
 		return serve(ctx, caller, request, e.report)
-	case name == rpc.CallGetDirectory:
-		return serve(ctx, caller, request, e.readPage)
-	case name == rpc.CallGetChanges && n.unordered.Load():
-		return serve(ctx, caller, request, n.readUnordered)
-	case name == rpc.CallGetChanges && !old:
+	case name == rpc.CallGetChanges:
 		n.reads.Add(1)
 		return serve(ctx, caller, request, e.readChanges)
 	}
@@ -357,42 +349,6 @@ func TestReachOnlyAtChanges(t *testing.T) {
 		settle()
 		if want := []string{"1 false false false", "2 false true true", "2 true true false"}; !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
-		}
-	})
-}
-
-// A worker follows a manager of an earlier release, polls such a node, and reads differences after the upgrade.
-func TestOldManager(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, manager := simulate(t, "w")
-		manager.old.Store(true)
-		w, task := s.start("w", nil, "m"), s.addTask(manager, "web", true)
-		for i, serving := range []bool{true, false, true, false, true} {
-			manager.old.Store(i < 3)
-			time.Sleep(time.Minute)
-			manager.setServing(task, serving)
-			if synctest.Wait(); w.serves(task) != serving || (manager.reads.Load() > 0) != (i >= 3) {
-				t.Errorf("step %d: serving %t after %d reads of differences", i, w.serves(task), manager.reads.Load())
-			}
-		}
-	})
-}
-
-// A worker of an earlier release reads whole pages, and polls for whole reports.
-func TestOldWorker(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, _ := simulate(t, "w")
-		w := s.start("w", nil, "m")
-		task := s.addTask(w, "web", true)
-		var page peers.Page
-		for _, want := range []peers.State{peers.Serving, peers.Out} {
-			w.setServing(task, want == peers.Serving)
-			settle()
-			var polled peers.Report
-			err := errors.Join(w.CallManager(t.Context(), "m", rpc.CallGetDirectory, page.Version, &page), w.CallNode(t.Context(), "w", "", rpc.CallGetServing, struct{}{}, &polled))
-			if v := page.View("old"); err != nil || len(v.Tasks) != 1 || len(v.Peers) != 1 || v.Peers[0].Forwarded.Tasks[task] != want || polled.Tasks[task] != want {
-				t.Errorf("%v: %+v and %+v, want %s", err, v, polled, want)
-			}
 		}
 	})
 }

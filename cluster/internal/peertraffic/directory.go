@@ -114,28 +114,3 @@ func (t *Exchange) readChanges(ctx context.Context, _ string, r peers.Request) (
 	part.Stale, part.Index = t.Stale(), t.progress.get().changed
 	return peers.Encode(part)
 }
-
-// encodedPage is the last page that a worker of an earlier release has read.
-type encodedPage struct {
-	mu      sync.Mutex
-	version string
-	encoded json.RawMessage
-}
-
-// readPage returns the whole directory as soon as it differs from the version that the caller knows.
-func (t *Exchange) readPage(ctx context.Context, _ string, known string) (json.RawMessage, error) {
-	if t.directory == nil {
-		return nil, rpc.ErrNotManager
-	}
-	page, err := t.directory.Read(ctx, known)
-	if err != nil {
-		return nil, err
-	}
-	t.page.mu.Lock()
-	defer t.page.mu.Unlock()
-	if t.page.encoded == nil || t.page.version != page.Version {
-		t.page.version = page.Version
-		t.page.encoded, err = json.Marshal(page)
-	}
-	return t.page.encoded, err
-}

@@ -111,7 +111,6 @@ type Exchange struct {
 	saved     peers.Items          // from File, until restore takes it
 	held      held
 	absences  absences
-	page      encodedPage
 }
 
 // New returns an exchange that is ready to run.
@@ -202,7 +201,6 @@ func (t *Exchange) Register(calls map[string]rpc.Call) {
 	calls[rpc.CallPing] = rpc.Handle(rpc.AnyNode, t.ping).After(t.noteCaller)
 	calls[rpc.CallCheckNode] = rpc.Perform(rpc.AnyNode, t.checkNode)
 	calls[rpc.CallGetServing] = rpc.Handle(rpc.AnyNode, t.report).After(t.noteCaller)
-	calls[rpc.CallGetDirectory] = rpc.Handle(rpc.AnyNode, t.readPage)
 	calls[rpc.CallGetChanges] = rpc.Handle(rpc.AnyNode, t.readChanges)
 	calls[rpc.CallIntroduce] = rpc.Perform(rpc.AnyNode, t.receiveIntroduction)
 	calls[rpc.CallAskIntroduction] = rpc.Perform(rpc.AnyNode, t.sendIntroduction)
@@ -216,7 +214,7 @@ func (t *Exchange) receiveReport(ctx context.Context, caller string, r peers.Rep
 	return t.Observer.Receive(ctx, caller, r)
 }
 
-// reportVersion identifies a report. Earlier releases ask with none, and ignore it.
+// reportVersion identifies a report.
 type reportVersion struct {
 	Boot string
 	Seq  uint64
@@ -267,9 +265,6 @@ func (t *Exchange) newDetector() *peers.Detector {
 		Nodes: t.nodes,
 		Ping: func(ctx context.Context, p peers.Peer) (watches bool, err error) {
 			err = t.Conns.CallNode(ctx, p.ID, p.Addr, rpc.CallPing, struct{}{}, &watches)
-			if status.Code(err) == codes.Unimplemented { // the answer of an older release
-				return false, nil
-			}
 			return watches, err
 		},
 		Alert: func(ctx context.Context, to peers.Peer, suspect string) error {
@@ -335,8 +330,6 @@ func (t *Exchange) newConfirmer() *peers.Confirmer {
 			err = t.Conns.CallNode(ctx, p.ID, p.Addr, rpc.CallConfirm, r, &receipt)
 			if status.Code(err) == codes.Unavailable {
 				t.setAbsent(map[string]bool{p.ID: true}) // before the stop goes on
-			}
-			if code := status.Code(err); code == codes.Unimplemented || code == codes.Unavailable {
 				t.Log.Debug("node cannot confirm a report", "node_id", p.ID, "err", err)
 				err = fmt.Errorf("%w: %w", peers.ErrCannotConfirm, err)
 			}

@@ -4,25 +4,16 @@ package peertraffic
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/remotes"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
 )
 
 func (t *Exchange) newFollower() *peers.Follower {
-	return &peers.Follower{
-		Log: t.Log, OnChange: t.pending.add, Select: t.selectManager, Ask: t.askManager,
-		AskPage: func(ctx context.Context, addr, known string) (page peers.Page, err error) {
-			err = t.Conns.CallManager(ctx, addr, rpc.CallGetDirectory, known, &page)
-			return page, err
-		},
-	}
+	return &peers.Follower{Log: t.Log, OnChange: t.pending.add, Select: t.selectManager, Ask: t.askManager}
 }
 
 // askManager implements peers.Follower.Ask.
@@ -30,9 +21,6 @@ func (t *Exchange) askManager(ctx context.Context, addr string, r peers.Request)
 	ctx, cancel := t.untilLost(ctx, func() bool { return t.managerLost(addr) })
 	defer cancel()
 	err = t.Conns.CallManager(ctx, addr, rpc.CallGetChanges, r, &part)
-	if status.Code(err) == codes.Unimplemented {
-		err = fmt.Errorf("%w: %w", peers.ErrOnlyPages, err)
-	}
 	return part, err
 }
 

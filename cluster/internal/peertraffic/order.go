@@ -84,7 +84,7 @@ func (t *Exchange) routesIndex() uint64 {
 func (t *Exchange) askInOrder(ctx context.Context, addr string, r peers.Request) (peers.Part[peers.Item], error) {
 	r.MinIndex = t.received.Load()
 	part, err := t.detour.ask(ctx, addr, r)
-	if err == nil && !part.More && part.Index != 0 {
+	if err == nil && !part.More {
 		t.received.Store(part.Index)
 	}
 	return part, err

@@ -3,8 +3,6 @@
 package peertraffic
 
 import (
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -19,18 +17,6 @@ import (
 	"satld/cluster/peers"
 	"satld/internal/store/storewatch"
 )
-
-// readUnordered answers like a manager of a release that knows no indexes.
-func (n *simulatedNode) readUnordered(ctx context.Context, caller string, r peers.Request) (part peers.Part[json.RawMessage], err error) {
-	r.MinIndex = 0
-	encoded, err := n.exchange.readChanges(ctx, caller, r)
-	if err != nil {
-		return part, err
-	}
-	err = json.Unmarshal(encoded, &part)
-	part.Index = 0
-	return part, err
-}
 
 // replicas are managers with a store each, which a test advances separately. At each index, another task is the only one.
 type replicas struct{ *simulation }
@@ -179,22 +165,5 @@ func TestUnrelatedWritesExcludeNoManager(t *testing.T) {
 		if reads := survivor.reads.Load() - before; reads != 1 {
 			t.Errorf("the worker does not follow the survivor: %d reads", reads)
 		}
-	})
-}
-
-func TestRoutesFollowManagerWithoutIndexes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newReplicas(t)
-		lost, old := r.manager("lost", 10), r.manager("old", 11)
-		old.unordered.Store(true)
-		w, m := r.start("w", nil, "lost"), r.manager("m", 10, "old")
-		w.expectIndex("at first", 10)
-		w.switchTo(lost, old)
-		m.stale.Store(true)
-		w.expectIndex("with an earlier release", 11)
-		m.expectIndex("with an earlier release", 11)
-		m.advance(12)
-		m.stale.Store(false)
-		m.expectIndex("with a leader", 12)
 	})
 }

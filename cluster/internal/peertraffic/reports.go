@@ -63,7 +63,7 @@ func (t *Exchange) reachablePeers() (ids []string) {
 	return ids
 }
 
-// sendToPeer implements peers.Reporter.SendPeer, with the call that workers of earlier releases accept too.
+// sendToPeer implements peers.Reporter.SendPeer, with the call that workers accept too.
 func (t *Exchange) sendToPeer(ctx context.Context, nodeID string, r peers.Report) error {
 	page, _ := t.Applied.Get()
 	i := slices.IndexFunc(page.Nodes, func(p peers.Peer) bool { return p.ID == nodeID })

@@ -53,7 +53,6 @@ const (
 	CallConfirm         = "confirm"
 	CallPing            = "ping"
 	CallCheckNode       = "check-node"
-	CallGetDirectory    = "directory"
 	CallGetChanges      = "directory-changes"
 	CallGetLeader       = "leader"
 	CallGetIndex        = "applied"
@@ -69,7 +68,6 @@ const (
 	CallAskVolumes      = "ask-volumes"
 	CallFetchImage      = "fetch-image"
 	CallGetNeeded       = "needed-volumes"
-	CallGetImages       = "service-images"
 	CallGetImageNeeds   = "image-needs"
 	CallReportKeys      = "report-keys"
 	CallUseUnlockKey    = "use-unlock-key"
@@ -102,7 +100,6 @@ var leaderCalls = map[string]bool{
 	CallFetchImage:      false, // it may take long, and another copy would not be faster
 	CallReportVolumes:   true,  // reports are numbered
 	CallGetNeeded:       true,
-	CallGetImages:       true,
 	CallGetImageNeeds:   true,
 	CallReportKeys:      true, // the same report changes nothing
 	CallUseUnlockKey:    true,

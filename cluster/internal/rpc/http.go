@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -106,9 +105,6 @@ func (h *HTTP) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	stream, err := openHTTP(ctx, streamCtx, cancel, conn)
 	if err != nil {
 		end()
-		if status.Code(err) == codes.Unimplemented {
-			err = errdefs.ErrNotImplemented.WithMessage("its satld is too old for this request: update it")
-		}
 		return nil, fmt.Errorf("connect to node %s at %s: %w", nodeID, addr, err)
 	}
 	near, far := net.Pipe()
