@@ -80,7 +80,7 @@ func TestBrokenDataPath(t *testing.T) {
 	harness.Eventually(t, time.Minute, "the status has no problem", func() bool { _, code := a.Satl("status"); return code == 0 })
 }
 
-// A node checks the path to one of an earlier release, which knows nothing of that.
+// A node checks the path to one of the previous release.
 func testDataPathWithRelease(t *testing.T, release string) {
 	harness.LinuxOnly(t, needsDropRules)
 	s := harness.NewSite(t, 1)

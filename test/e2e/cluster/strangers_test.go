@@ -145,7 +145,7 @@ func mustForgetConnections(s *harness.Site, i int) {
 	}
 }
 
-// A node of an earlier release gets in from behind NAT.
+// A node of the previous release gets in from behind NAT.
 func testStrangersWithRelease(t *testing.T, release string) {
 	harness.LinuxOnly(t, needsDropRules)
 	s := harness.NewSite(t, 1)

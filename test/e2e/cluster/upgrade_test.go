@@ -26,9 +26,12 @@ import (
 
 var releases = flag.String("releases", "", "directories with the programs of the releases that TestUpgrade starts from, separated by spaces")
 
-// A node, and a cluster node by node, is upgraded from each release as docs/guides/upgrade.md
-// describes. No request fails, containers keep their processes and data, and new containers get
-// the new shim. `make upgrade-test` builds the releases and runs this test.
+// previousRelease is the commit of the only release that a cluster mixes with.
+const previousRelease = "5036306"
+
+// A node and a cluster are upgraded from each release as docs/guides/upgrade.md describes: the cluster node by node
+// from the previous release, and all together from older ones. No request fails, containers keep their processes and
+// data, and new containers get the new shim. `make upgrade-test` builds the releases and runs this test.
 func TestUpgrade(t *testing.T) {
 	if *releases == "" {
 		t.Skip("SKIPPED: needs the programs of earlier releases: run make upgrade-test")
@@ -36,18 +39,19 @@ func TestUpgrade(t *testing.T) {
 	for _, release := range strings.Fields(*releases) {
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			t.Run("socket", func(t *testing.T) { testUpgradeWithSocket(t, release) })
-			if slices.Contains([]string{"9a80fcb", "3095a71", "c985597"}, filepath.Base(release)) { // later ones know addresses
-				t.Run("addresses", func(t *testing.T) { testAddressesWithRelease(t, release) })
-			} else if slices.Contains([]string{"08cc460", "bf36332", "a70d7a8"}, filepath.Base(release)) { // later ones share ports
-				t.Run("aliases", func(t *testing.T) { testAliasesWithRelease(t, release) })
-			}
 			if !slices.Contains([]string{"9a80fcb", "3095a71", "c985597"}, filepath.Base(release)) { // these have no migrations
 				t.Run("project", func(t *testing.T) { testUpgradeOfAProject(t, release) })
 			}
-			t.Run("path", func(t *testing.T) { testDataPathWithRelease(t, release) })
-			t.Run("strangers", func(t *testing.T) { testStrangersWithRelease(t, release) })
-			t.Run("node", func(t *testing.T) { testUpgrade(t, release) })
-			t.Run("cluster", func(t *testing.T) { testUpgrade(t, release, "manager", "manager", "worker") })
+			t.Run("node", func(t *testing.T) { testUpgrade(t, release, (*upgrade).nodeByNode) })
+			if filepath.Base(release) == previousRelease {
+				t.Run("path", func(t *testing.T) { testDataPathWithRelease(t, release) })
+				t.Run("strangers", func(t *testing.T) { testStrangersWithRelease(t, release) })
+				t.Run("cluster", func(t *testing.T) { testUpgrade(t, release, (*upgrade).nodeByNode, "manager", "manager", "worker") })
+			} else {
+				t.Run("join", func(t *testing.T) { testJoinsAreRefused(t, release) })
+				t.Run("together", func(t *testing.T) { testUpgrade(t, release, (*upgrade).allTogether, "manager", "manager", "worker") })
+				t.Run("late", func(t *testing.T) { testUpgrade(t, release, (*upgrade).withLateNodes, "manager", "manager", "worker") })
+			}
 			if filepath.Base(release) != "9a80fcb" { // it cannot read an encrypted store
 				t.Run("back", func(t *testing.T) { testGoingBack(t, release) })
 			}
@@ -56,7 +60,7 @@ func TestUpgrade(t *testing.T) {
 }
 
 // testUpgrade upgrades a cluster of one manager, and a node for each of the roles.
-func testUpgrade(t *testing.T, release string, roles ...string) {
+func testUpgrade(t *testing.T, release string, upgradeNodes func(*upgrade), roles ...string) {
 	if len(roles) > 0 {
 		harness.RequireTunnels(t)
 	}
@@ -65,10 +69,7 @@ func testUpgrade(t *testing.T, release string, roles ...string) {
 	tasks := containerPIDs(u.Site, "web", -1)
 	load := u.StartLoad(8080, 10*time.Second)
 
-	for i := range u.Nodes { // managers first
-		u.upgradeNode(i)
-		u.checkCluster(fmt.Sprint("mixed", i))
-	}
+	upgradeNodes(u)
 	if now := containerPIDs(u.Site, "web", -1); len(now) != len(u.Nodes) || !maps.Equal(now, tasks) {
 		t.Errorf("the tasks' containers and PIDs were %v and are %v", tasks, now)
 	}
@@ -96,6 +97,14 @@ func testUpgrade(t *testing.T, release string, roles ...string) {
 	for i := range max(1, len(u.Nodes)-1) {
 		u.finishContainers(i)
 		harness.Eventually(t, time.Minute, "the release's shim ends after its last container", func() bool { return !harness.ProcessAlive(u.before[i].shim) })
+	}
+}
+
+// nodeByNode upgrades one node at a time, managers first.
+func (u *upgrade) nodeByNode() {
+	for i := range u.Nodes {
+		u.upgradeNode(i)
+		u.checkCluster(fmt.Sprint("mixed", i))
 	}
 }
 
@@ -191,18 +200,27 @@ func (u *upgrade) deploy() {
 	}
 }
 
-// upgradeNode installs today's programs on a node, and restarts its daemon. A container ends while
-// the daemon is stopped.
+// upgradeNode installs today's programs on a node, and restarts its daemon.
 func (u *upgrade) upgradeNode(i int) {
+	u.installAndStop(i)
+	u.Nodes[i].Start()
+	u.awaitNodes()
+	u.checkAdopted(i)
+}
+
+// installAndStop installs today's programs on a node, and stops its daemon. A container then ends.
+func (u *upgrade) installAndStop(i int) {
 	t, d := u.T, u.Nodes[i]
 	harness.Install(t, harness.Bin, d.Programs)
 	ending := d.PidOf("meanwhile")
 	d.Term()
 	harness.Signal(t, ending, syscall.SIGTERM)
 	harness.Eventually(t, time.Minute, "the container ends", func() bool { return !harness.ProcessAlive(ending) })
-	d.Start()
-	u.awaitNodes()
+}
 
+// checkAdopted checks the containers that the release has started with `docker run` on a node.
+func (u *upgrade) checkAdopted(i int) {
+	t, d := u.T, u.Nodes[i]
 	if code, out := d.Docker("wait", "meanwhile"), d.Docker("logs", "meanwhile"); code != "9" || out != "on\nbye" {
 		t.Errorf("node %d: the container that ended without a daemon has exit code %s and output %q", i, code, out)
 	}
@@ -364,21 +382,4 @@ func testUpgradeWithSocket(t *testing.T, release string) {
 	d.Programs = ""
 	d.Start()
 	d.Docker("exec", "proxy", "/app", "-socket", "/docker.sock", "-probe", "http://satl/_ping")
-}
-
-// testAddressesWithRelease checks that a release that knows no addresses of ports never gets such a port.
-func testAddressesWithRelease(t *testing.T, release string) {
-	const create = "service create -d --name db --mode global -p 127.0.0.1:8001:80 app:1"
-	s := harness.NewSite(t, 1)
-	s.Programs = release
-	manager, old := s.Nodes[0], s.AddNode()
-	old.Refused("unknown label", "service", "create", "-d", "-p", "8001:80", "-l", "satl.traffic.port-addresses=127.0.0.1:8001:80", "app:1")
-	s.Join(1, "worker")
-	(&upgrade{Site: s}).awaitNodes()
-	manager.ExpectSatl(1, "upgrade or remove the node", create)
-	old.Term()
-	old.Programs = ""
-	old.Start()
-	harness.Eventually(t, time.Minute, "the service is accepted", func() bool { _, code := manager.Satl(strings.Fields(create)...); return code == 0 })
-	s.AwaitOnly("tcp", "8001", "127.0.0.1")
 }

@@ -32,7 +32,8 @@ services:
     depends_on: {db: {condition: service_started}, migrate: {condition: service_completed_successfully}}
 `
 
-// Both clients deploy a project with a migration to both daemons. The upgrade itself runs nothing again.
+// A project with a migration is deployed before and after an upgrade, which itself runs nothing again. The previous
+// release's client and today's one work with both daemons.
 func testUpgradeOfAProject(t *testing.T, release string) {
 	s, data := harness.NewSite(t, 0), harness.ControlDir(t)
 	s.Programs = release
@@ -52,15 +53,22 @@ func testUpgradeOfAProject(t *testing.T, release string) {
 		}
 	}
 	up(release, 1, "db migrate1 web1")
-	up(harness.Bin, 2, "migrate2 web2")
+	mixes := filepath.Base(release) == previousRelease
+	if mixes {
+		up(harness.Bin, 2, "migrate2 web2")
+	}
 	up(release, 3, "migrate3 web3")
 
 	d.Term()
 	d.Programs = ""
 	d.Start()
-	up(release, 3, "")
+	if mixes {
+		up(release, 3, "")
+	}
 	up(harness.Bin, 3, "migrate3")
 	up(harness.Bin, 4, "migrate4 web4")
-	up(release, 4, "")
-	up(release, 5, "migrate5 web5")
+	if mixes {
+		up(release, 4, "")
+		up(release, 5, "migrate5 web5")
+	}
 }
