@@ -187,7 +187,7 @@ func TestNodeHTTPRefusals(t *testing.T) {
 		}
 		return ""
 	})
-	if _, err := request(t, manager, older.NodeID(), "/name", nil); !errdefs.IsNotImplemented(err) || !strings.Contains(err.Error(), "update it") {
+	if _, err := request(t, manager, older.NodeID(), "/name", nil); err == nil || !strings.Contains(err.Error(), "serves no API") {
 		t.Errorf("a node without the API: %v", err)
 	}
 	if _, err := older.NodeClient(manager.NodeID()); !errdefs.IsNotFound(err) {

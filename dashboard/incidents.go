@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"satld/api/satl"
 	"satld/dashboard/internal/timeline"
 )
@@ -44,10 +42,7 @@ func causeOf(c satl.Cause) string {
 // incidents returns those of the named service, or for "" all. A deploy that has not failed is only a mark on its line.
 func (d *dashboard) incidents(ctx context.Context, window timeline.Window, service string) incidents {
 	var list satl.Incidents
-	switch err := d.get(ctx, "/satl/v1/incidents?"+pastQuery(window, service), &list); {
-	case errdefs.IsNotFound(err): // an earlier release
-		return incidents{}
-	case err != nil:
+	if err := d.get(ctx, "/satl/v1/incidents?"+pastQuery(window, service), &list); err != nil {
 		return incidents{Window: window, Warnings: []string{err.Error()}}
 	}
 	all := slices.DeleteFunc(list.Folded(), func(in satl.Incident) bool { return in.Kind == satl.FindingDeploy })

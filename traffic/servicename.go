@@ -46,7 +46,7 @@ func (t *Table) stableAddrs(m *matches, to target) []netip.Addr {
 	}
 	var addrs []netip.Addr
 	switch service := t.serviceOf(to); {
-	case service.hasReplicaName():
+	case service.ResolvesToReplica, service.Software.Redis:
 		addrs = t.replicaAddrs(m.tasksOf(to), to)
 	case service.BypassesVirtualIP:
 		addrs = t.passedReplicaAddrs(m.tasksOf(to), to)

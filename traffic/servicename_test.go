@@ -5,7 +5,6 @@ package traffic
 import (
 	"encoding/json"
 	"net/netip"
-	"strings"
 	"testing"
 
 	"satld/network"
@@ -49,7 +48,7 @@ func TestNameOfASingleReplica(t *testing.T) {
 		t.Fatal(err)
 	}
 	services := map[string]Backend{
-		"this release": task(0).WithReplicaName(),
+		"this release": task(0, func(b *Backend) { b.ResolvesToReplica = true }),
 		"0.6.0":        task(0, func(b *Backend) { b.Software = ofLastRelease.Software }),
 	}
 	dualStack := func(b *Backend) { b.Endpoints[0].Addr6 = netip.MustParseAddr("fd00::1") }
@@ -121,12 +120,5 @@ func TestNameOfASingleReplicaWithoutData(t *testing.T) {
 			tab.forgetClaims()
 			expectName(t, tab, client, "web", c.want)
 		})
-	}
-}
-
-func TestLastReleaseReadsTheNameOfASingleReplica(t *testing.T) {
-	data, err := json.Marshal(Backend{}.WithReplicaName())
-	if err != nil || !strings.Contains(string(data), `"Software":{"Redis":true}`) {
-		t.Errorf("%s, %v", data, err)
 	}
 }

@@ -65,14 +65,12 @@ type Backend struct {
 	// KeepConnections is the service label satl.traffic.keep-connections=true: its address leads to it while it is withdrawn.
 	KeepConnections bool `json:",omitzero"`
 	// BypassesVirtualIP is set in a result of Config.Known: the service's name has the address of its one replica, once
-	// that has passed its probe. A node of an earlier release ignores it, and answers with the virtual IP.
+	// that has passed its probe. A node of release 0.7.0 ignores it, and answers with the virtual IP.
 	BypassesVirtualIP bool `json:",omitzero"`
 	// ResolvesToReplica is like BypassesVirtualIP, but the name does not wait for the probe.
 	ResolvesToReplica bool `json:",omitzero"`
-	// Software is how nodes of release 0.6.0 say ResolvesToReplica.
-	//
-	// Deprecated: use ResolvesToReplica and WithReplicaName.
-	Software Software `json:",omitzero"`
+	// Software is how release 0.6.0 has said ResolvesToReplica, in the routes that it has saved.
+	Software struct{ Redis bool } `json:",omitzero"`
 	// Detection is the longest time until its probes withdraw it if it hangs. Of a task on another node, it
 	// is known only if its service is required by another.
 	Detection time.Duration `json:",omitempty"`

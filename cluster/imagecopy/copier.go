@@ -103,7 +103,7 @@ func (c *Copier) copy(ctx context.Context, source holder, target nodeapi.Node, r
 	}
 	if source.manifests != nil { // so that the target can pass the image on
 		err := target.Ask(ctx, http.MethodPost, pathManifests, url.Values{"image": {ref}}, source.manifests, nil)
-		if err != nil && !errdefs.IsNotImplemented(err) {
+		if err != nil {
 			c.log.Warn("cannot copy manifests of image", "image", ref, "to", target.Host(), "err", err)
 		}
 	}
@@ -179,7 +179,7 @@ func (c *Copier) find(ctx context.Context, ref, digest string, except []string) 
 				cancel()
 			case err == nil:
 				without = append(without, fmt.Sprintf("%s (a worker whose copy cannot be verified: %v)", h.Host(), h.unproven))
-			case errdefs.IsNotFound(err), errdefs.IsNotImplemented(err):
+			case errdefs.IsNotFound(err):
 				without = append(without, swarmspec.NodeName(n))
 			default:
 				failed = append(failed, err.Error())

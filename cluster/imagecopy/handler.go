@@ -19,7 +19,7 @@ const (
 	pathMissing = Prefix + "missing"
 	pathSend    = Prefix + "send"
 	pathReceive = Prefix + "receive"
-	// pathManifests returns an image's manifests, or with POST stores them. Earlier releases lack it.
+	// pathManifests returns an image's manifests, or with POST stores them.
 	pathManifests = Prefix + "manifests"
 )
 

@@ -18,10 +18,6 @@ const errorTrailer = "Satl-Error"
 // ErrTooOld is the answer to a path that a handler does not know.
 var ErrTooOld = errdefs.ErrNotImplemented.WithMessage("its satld is too old for this request: update it")
 
-// IsTooOld reports whether a node does not know a path whose handler never answers "not found". Older
-// releases give that answer instead of ErrTooOld.
-func IsTooOld(err error) bool { return errdefs.IsNotFound(err) || errdefs.IsNotImplemented(err) }
-
 // Write responds with out as JSON, or with err.
 func Write(w http.ResponseWriter, out any, err error) {
 	if err != nil {

@@ -36,11 +36,12 @@ func TestComposeMistakes(t *testing.T) {
 	facts.Stop(&web.Spec)
 	answers := map[string]any{
 		"/services": []swarm.Service{web}, "/tasks": nil, "/nodes": nil, "/containers/json": nil, "/networks": nil, "/secrets": nil, "/configs": nil,
-		"/satl/v1/stacks/check":         nil,
-		"/satl/v1/services/w/revisions": nil,
-		"/satl/v1/services/w/preview":   satl.Preview{Changes: []string{"environment +A"}, Restarts: true},
-		"/satl/v1/stacks/prod/releases": []satl.Release{{Outcome: satl.OutcomeCompleted, Files: map[string][]string{filepath.Join(dir, "compose.yaml"): {"prod_web"}}}},
-		"/satl/v1/stacks/prod/rollback": satl.StackRolledBack{Returns: 2},
+		"/satl/v1/stacks/check":          nil,
+		"/satl/v1/services/w/revisions":  nil,
+		"/satl/v1/services/w/preview":    satl.Preview{Changes: []string{"environment +A"}, Restarts: true},
+		"/satl/v1/stacks/prod/releases":  []satl.Release{{Outcome: satl.OutcomeCompleted, Files: map[string][]string{filepath.Join(dir, "compose.yaml"): {"prod_web"}}}},
+		"/satl/v1/stacks/prod/rollback":  satl.StackRolledBack{StackDeployed: satl.StackDeployed{Deploy: "a"}, Returns: 2},
+		"/satl/v1/stacks/prod/deploys/a": satl.DeployStatus{ID: "a", State: satl.DeployDone},
 	}
 	d := daemontest.Start(t, func(w http.ResponseWriter, r *http.Request) {
 		answer, known := answers[daemontest.Versioned.ReplaceAllString(r.URL.Path, "")]

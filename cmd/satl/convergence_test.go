@@ -46,7 +46,7 @@ func (s scene) service() swarm.Service {
 }
 
 // play starts a daemon that shows the first scene until a write, then the next in each poll, and then stays at the last.
-func play(t *testing.T, diagnoses bool, scenes ...scene) *daemontest.Daemon {
+func play(t *testing.T, scenes ...scene) *daemontest.Daemon {
 	var mu sync.Mutex
 	written := false
 	return daemontest.Start(t, func(w http.ResponseWriter, r *http.Request) {
@@ -68,7 +68,7 @@ func play(t *testing.T, diagnoses bool, scenes ...scene) *daemontest.Daemon {
 			_ = reply.Encode(now.service())
 		case path == "/tasks":
 			_ = reply.Encode(now.tasks)
-		case path == "/satl/v1/status" && diagnoses:
+		case path == "/satl/v1/status":
 			d := satl.Diagnosis{ID: "s1", Name: "web", State: satl.Healthy, Problem: now.problem, Step: now.step, Desired: 1}
 			if now.step != nil {
 				d.Rollout = &satl.Rollout{State: now.update.State, Message: now.update.Message}
@@ -111,7 +111,6 @@ func TestServiceCommandsWait(t *testing.T) {
 		scenes         []scene
 		code           int
 		stdout, stderr string // all of the first, and a part of the second
-		diagnosed      bool   // an older daemon gives no such result
 	}{
 		"completed":                  {line: update + " -q", scenes: []scene{{}, updating, completed}, stdout: "web\n"},
 		"with progress":              {line: update, scenes: []scene{{}, completed}, stdout: "web\nweb: serving: 1/1 tasks\nverify: Service web converged\n"},
@@ -126,20 +125,15 @@ func TestServiceCommandsWait(t *testing.T) {
 		"promoted":                   {line: "promote -q web", scenes: []scene{updating, updating, completed}, stdout: "web\n"},
 		"scaled":                     {line: "scale web=1", scenes: []scene{completed}, stdout: "web scaled to 1\nweb: serving: 1/1 tasks\nverify: Service web converged\n"},
 		"no restart is left":         {line: create + " -q app", scenes: []scene{exhausted}, code: 1, stdout: "s1\n", stderr: "service web does not converge: " + spent},
-		"down":                       {line: create + " -q app", scenes: []scene{crashing}, code: 1, stdout: "s1\n", stderr: "it is down; it stays deployed, see: satl status web\nweb: " + crash.Cause, diagnosed: true},
+		"down":                       {line: create + " -q app", scenes: []scene{crashing}, code: 1, stdout: "s1\n", stderr: "it is down; it stays deployed, see: satl status web\nweb: " + crash.Cause},
 		"down, with time to wait":    {line: create + " -q --wait-timeout 10m app", scenes: []scene{crashing, crashing, crashing, completed}, stdout: "s1\n"},
 		"a cron job is run":          {line: update + " -q", scenes: []scene{{run: 1}, {run: 2}, {run: 2, tasks: exhausted.tasks}}, code: 1, stdout: "web\n", stderr: spent},
 		"a cron job is not run":      {line: update + " -q", scenes: []scene{{run: 2, tasks: exhausted.tasks}}, stdout: "web\n"},
 	} {
-		for _, diagnoses := range []bool{true, false} {
-			if c.diagnosed && !diagnoses {
-				continue
-			}
-			d := play(t, diagnoses, c.scenes...)
-			stdout, stderr, code := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, strings.Fields("service "+c.line)...)
-			if code != c.code || stdout != c.stdout || !strings.Contains(stderr, c.stderr) {
-				t.Errorf("%s, with diagnoses %t: exit %d\n%s%s", name, diagnoses, code, stdout, stderr)
-			}
+		d := play(t, c.scenes...)
+		stdout, stderr, code := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, strings.Fields("service "+c.line)...)
+		if code != c.code || stdout != c.stdout || !strings.Contains(stderr, c.stderr) {
+			t.Errorf("%s: exit %d\n%s%s", name, code, stdout, stderr)
 		}
 	}
 }
@@ -157,7 +151,7 @@ func TestServiceCommandsShowTheirSteps(t *testing.T) {
 	args := strings.Fields("service update --no-resolve-image --force web")
 	onTerminal := func(scenes ...scene) *terminal.Terminal {
 		screen := terminal.Open(t, 80, 24)
-		screen.Start(exec.Command(os.Args[0], args...), "SATL_TEST_MAIN=1", "HOME="+t.TempDir(), connection.EnvHost+"="+play(t, true, scenes...).Socket)
+		screen.Start(exec.Command(os.Args[0], args...), "SATL_TEST_MAIN=1", "HOME="+t.TempDir(), connection.EnvHost+"="+play(t, scenes...).Socket)
 		return screen
 	}
 	const report = "service web is down:\n  cause: crashes with exit code 3\n  log:   no \\x1b[2Jkey\n"
@@ -176,7 +170,7 @@ func TestServiceCommandsShowTheirSteps(t *testing.T) {
 	}
 
 	want = "web\nweb: update in progress; 0/1 tasks serving, 0 new\nweb: web.1 running, watching for 1 h\nweb: failed: update paused\n"
-	if got, _, _ := runSatl(t, []string{connection.EnvHost + "=" + play(t, true, scene{}, updating, updating, paused).Socket}, args...); got != want {
+	if got, _, _ := runSatl(t, []string{connection.EnvHost + "=" + play(t, scene{}, updating, updating, paused).Socket}, args...); got != want {
 		t.Errorf("in a pipe:\n%s", got)
 	}
 }

@@ -49,7 +49,7 @@ func TestServiceHistory(t *testing.T) {
 	if len(h.Deploys) != 1 || h.Deploys[0].Image != "web:1" {
 		t.Errorf("deploys: %+v", h.Deploys)
 	}
-	if want := []string{"node lost is down", "node old runs an earlier release, which keeps no history"}; !slices.Equal(h.Missing, want) {
+	if want := []string{"node lost is down", "node old: 404 page not found"}; !slices.Equal(h.Missing, want) {
 		t.Errorf("missing: %q", h.Missing)
 	}
 	f.must(t, 200, "DELETE", "/services/web", "")

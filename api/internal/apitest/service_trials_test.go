@@ -93,7 +93,7 @@ func TestTryProbes(t *testing.T) {
 			t.Errorf("%s:\n got %q\nwant %q", body, got, want)
 		}
 	}
-	check("", "web.1 [/own:80 3s true]", "web.2 [/own:80 3s true]", "web.3 node old runs an earlier release, which cannot try probes: upgrade its satld",
+	check("", "web.1 [/own:80 3s true]", "web.2 [/own:80 3s true]", "web.3 ask node old: 404 page not found",
 		"web.4 node lost is down", "web.5 ask node closed: connection refused")
 	with := func(labels string) string { return `{"Tasks":["web.2"],"Spec":` + fmt.Sprintf(triedSpec, labels) + "}" }
 	check(with(`"satl.health.tcp":"81","satl.ready.http":"/ready","satl.ready.timeout":"1s"`), "web.2 [:81 3s true][/ready:80 1s true]")

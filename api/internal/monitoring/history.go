@@ -5,7 +5,6 @@ package monitoring
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -73,9 +72,6 @@ func (h *Handler) history(w http.ResponseWriter, r *http.Request) error {
 	defer cancel()
 	parts, errs := nodeapi.AskEach(h.Cluster, h.witnesses(svc), func(n nodeapi.Node) (part history.Part, err error) {
 		err = n.Ask(ctx, http.MethodGet, partPath+svc.ID, nil, nil, &part)
-		if nodeapi.IsTooOld(err) {
-			err = fmt.Errorf("node %s runs an earlier release, which keeps no history", n.Host())
-		}
 		return part, err
 	})
 	out := satl.History{

@@ -4,7 +4,6 @@ package notify
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/moby/swarmkit/v2/manager/state/store"
@@ -52,11 +51,8 @@ func (n *Notifier) notRecording(ctx context.Context) string {
 		return own.Stuck
 	}
 	leader, err := n.leaderState(ctx)
-	if err != nil && !errors.As(err, new(earlierRelease)) {
+	if err != nil {
 		return err.Error()
-	}
-	if !leader.Records {
-		return "the leader runs an earlier release"
 	}
 	return leader.Stuck
 }

@@ -12,11 +12,9 @@ package notify
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -76,7 +74,7 @@ type Notifier struct {
 // State is what a manager tells others about its notifications.
 type State struct {
 	NodeID     string
-	Records    bool     // its release knows incidents and mutes
+	Records    bool     // always true: a manager of release 0.7.0 refuses mutes otherwise
 	Watching   bool     // it would report a missing leader
 	HasLeader  bool     // at the time of the request
 	Incidents  []string // about a missing leader
@@ -124,17 +122,6 @@ func (n *Notifier) settings() (s settings, err error) {
 func (n *Notifier) Apply(ctx context.Context, c Change) error {
 	if err := c.admit(); err != nil {
 		return err
-	}
-	if c.Webhook != nil || c.Heartbeat != nil || c.Mutes != nil { // any manager may come to lead
-		others, errs := n.askManagers(ctx)
-		if c.Mutes != nil && slices.ContainsFunc(others, func(s State) bool { return !s.Records }) {
-			return fault.Conflict("a manager runs an earlier release, which cannot mute notifications: upgrade all managers first")
-		}
-		for _, err := range errs {
-			if errors.As(err, new(earlierRelease)) {
-				return fault.Conflict("%v: upgrade all managers first", err)
-			}
-		}
 	}
 	if n.leads() {
 		return n.ApplyHere(c)
@@ -212,9 +199,7 @@ func (n *Notifier) Show(ctx context.Context) (satl.Notifications, error) {
 	states := []State{n.State(ctx)}
 	if states[0].HasLeader && !n.leads() {
 		leader, err := n.leaderState(ctx)
-		if errors.As(err, new(earlierRelease)) {
-			shown.Problems = append(shown.Problems, err.Error()+", and leads: upgrade it")
-		} else if err != nil {
+		if err != nil {
 			n.Log.Debug("cannot ask the leader about notifications", "err", err) // an election follows
 		}
 		states = append(states, leader)
@@ -262,22 +247,6 @@ func (n *Notifier) Problems(ctx context.Context) []string {
 	return shown.Problems
 }
 
-// earlierRelease is the error of a manager, by its name, that does not know notifications.
-type earlierRelease string
-
-func (e earlierRelease) Error() string {
-	return "manager " + string(e) + " runs an earlier release, which sends no notifications"
-}
-
-// ask sends a request to another manager.
-func ask(ctx context.Context, to nodeapi.Node, method, path string, in, out any) error {
-	err := to.Ask(ctx, method, path, nil, in, out)
-	if nodeapi.IsTooOld(err) {
-		return fault.AsUnavailable(earlierRelease(to.Host()))
-	}
-	return err
-}
-
 func (n *Notifier) askLeader(ctx context.Context, method, path string, in, out any) error {
 	id := n.Cluster.LeaderID()
 	if id == "" {
@@ -287,7 +256,7 @@ func (n *Notifier) askLeader(ctx context.Context, method, path string, in, out a
 	if err != nil {
 		return err
 	}
-	return ask(ctx, leader, method, path, in, out)
+	return leader.Ask(ctx, method, path, nil, in, out)
 }
 
 // leaderState returns the state of the leader, which is another manager.
@@ -309,7 +278,7 @@ func (n *Notifier) askManagers(ctx context.Context) ([]State, []error) {
 		}
 	}
 	return nodeapi.AskEach(n.Cluster, ids, func(to nodeapi.Node) (s State, err error) {
-		err = ask(ctx, to, http.MethodGet, StatePath, nil, &s)
+		err = to.Ask(ctx, http.MethodGet, StatePath, nil, nil, &s)
 		return s, err
 	})
 }

@@ -44,7 +44,7 @@ func answer(status int) *http.Response {
 	return w.Result()
 }
 
-// rig is the manager m1, and the receivers that it calls. Other managers run an earlier release.
+// rig is the manager m1, and the receivers that it calls.
 type rig struct {
 	Cluster   // what is not used
 	t         *testing.T
@@ -257,25 +257,6 @@ func TestHeartbeat(t *testing.T) {
 		r.leader.Store("")
 		if r.expect(10*time.Minute, ""); r.beats.Load() != 0 {
 			t.Error("a cluster without a leader calls")
-		}
-	})
-}
-
-func TestEarlierRelease(t *testing.T) {
-	withRig(t, func(r *rig) {
-		r.stop()
-		r.peers = []api.Peer{{NodeID: "m1"}, {NodeID: "m2"}}
-		if err := r.store.Update(func(tx store.Tx) error { return store.CreateNode(tx, &api.Node{ID: "m2"}) }); err != nil {
-			t.Fatal(err)
-		}
-		r.start()
-		if err := r.n.Apply(r.t.Context(), Change{Webhook: &satl.Webhook{Receiver: receiver}}); !errdefs.IsConflict(err) {
-			t.Errorf("set beside an earlier release: %v", err)
-		}
-		r.leader.Store("m2")
-		r.expect(time.Minute, "manager m2 runs an earlier release, which sends no notifications, and leads")
-		if _, err := r.n.Test(r.t.Context()); !errors.As(err, new(earlierRelease)) {
-			t.Errorf("test: %v", err)
 		}
 	})
 }

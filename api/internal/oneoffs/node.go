@@ -50,7 +50,7 @@ func (h *Handler) serveOrder(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// forManager gives an error the type that the manager branches on. "Not found" would mean an earlier release.
+// forManager gives an error the type that the manager branches on. To one of release 0.7.0, "not found" means that this node is too old.
 func forManager(err error) error {
 	if errors.Is(err, oneoff.ErrNoImage) {
 		return errdefs.ErrFailedPrecondition.WithMessage(err.Error())

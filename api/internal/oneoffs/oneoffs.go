@@ -159,9 +159,6 @@ func (h *Handler) create(ctx context.Context, o oneoff.Order) (io.ReadWriteClose
 		return nil, err
 	}
 	conn, err := n.Upgrade(ctx, nodePath, o)
-	if nodeapi.IsTooOld(err) {
-		return nil, fault.Conflict("node %s runs an earlier release, which cannot run one-off commands: upgrade its satld", n.Host())
-	}
 	image := o.Task.Spec.GetContainer().Image
 	lacksImage, pinned := errdefs.IsFailedPrecondition(err), strings.Contains(image, "@")
 	if !lacksImage || !pinned {

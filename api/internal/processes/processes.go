@@ -102,11 +102,7 @@ func (h *Handler) forward(r *http.Request, action string, in, out any) error {
 	if c := t.Status.GetContainer(); c != nil && c.ContainerID != "" { // earlier releases chose other IDs
 		containerID = c.ContainerID
 	}
-	err = n.Ask(r.Context(), r.Method, nodePath+containerID+action, nil, in, out)
-	if nodeapi.IsTooOld(err) {
-		return fault.NotSupported("node %s runs an earlier release: upgrade its satld", n.Host())
-	}
-	return err
+	return n.Ask(r.Context(), r.Method, nodePath+containerID+action, nil, in, out)
 }
 
 // NodeRoutes registers the routes that this node serves to managers.
@@ -144,7 +140,8 @@ func (h *Handler) overrideStopHere(w http.ResponseWriter, r *http.Request) error
 	return nil
 }
 
-// forManager makes a missing container a conflict, like one that has ended. "Not found" would mean an earlier release.
+// forManager makes a missing container a conflict, like one that has ended. To a manager of release 0.7.0,
+// "not found" means that this node is too old.
 func forManager(err error) error {
 	if errdefs.IsNotFound(err) {
 		return fault.Conflict("%v", err)

@@ -10,8 +10,6 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/identity"
 	"github.com/moby/swarmkit/v2/manager/state/store"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"satld/api/internal/httpx"
 	"satld/api/satl"
@@ -74,11 +72,7 @@ func (h *Handler) RunDeploy(ctx context.Context, in deploys.Request) (satl.Deplo
 	if !ok {
 		return satl.DeployStatus{}, errNoDeploys
 	}
-	out, err := leader.RunDeploy(ctx, in)
-	if status.Code(err) == codes.Unimplemented {
-		err = errNoDeploys
-	}
-	return out, err
+	return leader.RunDeploy(ctx, in)
 }
 
 // Render returns a service as clients see it.

@@ -199,8 +199,7 @@ func applyReports(h *satl.Health, known []satl.TaskHealth, observed func(taskID 
 			unanswered[t.ID] = true
 		case ok && hasProcess(t.State):
 			if t.DesiredState != objects.Lower(api.TaskStateReady) { // otherwise the store knows why it waits
-				t.Standby = k.Standby || t.Standby && k.Why == t.Why // earlier releases do not report it
-				t.Serving, t.FailOpen, t.Why = k.Serving, k.FailOpen, k.Why
+				t.Serving, t.Standby, t.FailOpen, t.Why = k.Serving, k.Standby, k.FailOpen, k.Why
 			}
 			h.FailingOpen = h.FailingOpen || k.FailOpen
 			if k.Verdict == verdictNone && t.Verdict == healthcheck.Starting.String() {

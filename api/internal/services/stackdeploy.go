@@ -14,8 +14,6 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/identity"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
@@ -218,8 +216,5 @@ func (h *Handler) writeStep(ctx context.Context, step stacks.Step, specs []*api.
 		step.Specs = append(step.Specs, encoded)
 	}
 	result, err := leader.DeployStack(ctx, step)
-	if status.Code(err) == codes.Unimplemented {
-		err = errNoReleases
-	}
 	return satl.StackDeployed{Deploy: step.Deploy, Release: result.Release, IDs: result.IDs}, err
 }

@@ -4,7 +4,6 @@ package services
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 
@@ -37,13 +36,13 @@ func (h *Handler) rollBackStack(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	out := satl.StackRolledBack{Returns: plan.To, Removed: plan.InTheWay, Kept: plan.Added}
+	out := satl.StackRolledBack{Returns: plan.To, Removed: plan.InTheWay, Kept: plan.Added, Finishes: in.Finish}
 	if !in.KeepAdded {
 		out.Removed, out.Kept = append(out.Removed, out.Kept...), nil
 	}
 	step.Returns, step.Remove = plan.To, out.Removed
 	if err = h.admitRestored(r.Context(), plan.Specs); err == nil {
-		out.StackDeployed, out.Finishes, err = h.writeRollback(r.Context(), in, step, plan)
+		out.StackDeployed, err = h.writeRollback(r.Context(), in, step, plan)
 	}
 	if err != nil {
 		return fmt.Errorf("return stack %s to release %d: %w", step.Stack, plan.To, err)
@@ -55,22 +54,19 @@ func (h *Handler) rollBackStack(w http.ResponseWriter, r *http.Request) error {
 	return httpx.WriteJSON(w, http.StatusOK, out)
 }
 
-// writeRollback begins a rollback, and reports whether the leader finishes it.
-func (h *Handler) writeRollback(ctx context.Context, in satl.RollbackStack, step stacks.Step, plan stacks.Rollback) (out satl.StackDeployed, finishes bool, _ error) {
-	if in.Finish {
-		d := plan.Deploy(step.Stack, in.KeepAdded)
-		d.Base = step.Undoes
-		begun, err := h.RunDeploy(ctx, deploys.Request{Deploy: d})
-		if !errors.Is(err, errNoDeploys) {
-			out = satl.StackDeployed{Deploy: begun.ID, Release: begun.Release, IDs: map[string]string{}}
-			for _, s := range begun.Services {
-				out.IDs[s.Name] = s.ID
-			}
-			return out, true, err
-		}
+// writeRollback begins a rollback.
+func (h *Handler) writeRollback(ctx context.Context, in satl.RollbackStack, step stacks.Step, plan stacks.Rollback) (satl.StackDeployed, error) {
+	if !in.Finish {
+		return h.writeStep(ctx, step, plan.Specs)
 	}
-	out, err := h.writeStep(ctx, step, plan.Specs)
-	return out, false, err
+	d := plan.Deploy(step.Stack, in.KeepAdded)
+	d.Base = step.Undoes
+	begun, err := h.RunDeploy(ctx, deploys.Request{Deploy: d})
+	out := satl.StackDeployed{Deploy: begun.ID, Release: begun.Release, IDs: map[string]string{}}
+	for _, s := range begun.Services {
+		out.IDs[s.Name] = s.ID
+	}
+	return out, err
 }
 
 // admitRestored checks that earlier specs would be admitted today, and renews their credentials.

@@ -76,10 +76,7 @@ func (h *Handler) ask(ctx context.Context, nodeID string, o order) (answers map[
 	if interrupted && isBack(ctx, n) {
 		err = n.Ask(ctx, http.MethodPost, nodePath, nil, o, &answers)
 	}
-	switch {
-	case nodeapi.IsTooOld(err):
-		return nil, fmt.Errorf("node %s runs an earlier release, which cannot try probes: upgrade its satld", n.Host())
-	case err != nil:
+	if err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
 	return answers, nil

@@ -41,7 +41,7 @@ func (s *Survey) valid() bool {
 // storeSurvey stores what a node has found, if that has changed. It returns the paths for the node's next survey.
 func storeSurvey(tx store.Tx, nodeID string, in Report, now time.Time) (ask []string, err error) {
 	if in.Survey == nil {
-		return nil, nil // the node runs release 0.4.0 or an earlier one
+		return nil, nil // the node surveys no directories
 	}
 	var old Directories
 	if r := store.GetResource(tx, directoriesID(nodeID)); r != nil {

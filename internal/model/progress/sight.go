@@ -53,7 +53,7 @@ type Sight struct {
 	Before    *swarm.Service // nil if it is new
 	Service   swarm.Service
 	Tasks     []swarm.Task    // of its current spec
-	Diagnosis *satl.Diagnosis // nil with an older daemon
+	Diagnosis *satl.Diagnosis // nil if the status lacks the service
 	Now       time.Time       // the daemon's clock; zero without a diagnosis
 	Waited    time.Duration   // since the deploy began to write it
 	SteadyFor time.Duration   // how long all outcomes have been steady

@@ -17,13 +17,9 @@ import (
 	"satld/internal/model/progress"
 )
 
-// Status returns the diagnoses of services. An older daemon has none.
+// Status returns the diagnoses of services.
 func Status(ctx context.Context, docker command.Cli, services []string) (satl.Status, error) {
-	status, err := apiclient.FetchStatus(ctx, docker, apiclient.StatusTimeout, services)
-	if errdefs.IsNotImplemented(err) {
-		return satl.Status{}, nil
-	}
-	return status, err
+	return apiclient.FetchStatus(ctx, docker, apiclient.StatusTimeout, services)
 }
 
 // Judge reads the tasks of a service, and renews its outcome.

@@ -102,7 +102,7 @@ func (w *deployWatch) details(ctx context.Context, s *watched) string {
 	}
 	text := s.Text
 	if w.outage == nil {
-		revisions, _ := w.daemon.Revisions(ctx, s.planned.ID) // an older daemon has none
+		revisions, _ := w.daemon.Revisions(ctx, s.planned.ID) // the line is complete without them
 		if i := slices.IndexFunc(revisions, func(r satl.Revision) bool { return r.Current }); i >= 0 {
 			text = fmt.Sprintf("revision %d, %s", revisions[i].Number, text)
 		}
