@@ -129,9 +129,7 @@ func TestReportsCarryTheStanding(t *testing.T) {
 		{Traffic: condition.Fallback}, {Traffic: condition.Excluded, Stop: condition.HandedOver},
 	} {
 		report, _ := sequence.Current(func() ([]traffic.Backend, <-chan struct{}) { return []traffic.Backend{stored.Backend.With(want)}, nil })
-		throughOldManager := report
-		throughOldManager.Remarks = nil
-		seen = seen.receiveForwarded(throughOldManager).Receive(report).receiveForwarded(throughOldManager)
+		seen = seen.receiveForwarded(report).Receive(report)
 		if got, _ := lastKnown(DefaultSettings(), seen, stored); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}

@@ -206,6 +206,8 @@ func (n *simulatedNode) answer(ctx context.Context, caller, name string, request
 	case n.hangs.Load():
 		<-ctx.Done()
 		return nil, ctx.Err()
+	case name == rpc.CallPing:
+		return json.Marshal(false) // it watches no other node
 	case name == rpc.CallConfirm:
 		return serve(ctx, caller, request, e.applyReport)
 	case name == rpc.CallSendServing:
