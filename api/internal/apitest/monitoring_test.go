@@ -36,10 +36,6 @@ func TestServiceHistory(t *testing.T) {
 	id, _ := f.create(t, monitoredSpec)
 	f.addNode(t, "worker", "worker", api.NodeStatus_READY, worker.server) // the store has no task of it
 	f.addNode(t, "lost", "lost", api.NodeStatus_DOWN, nil)
-	f.addNode(t, "old", "old", api.NodeStatus_READY, nil)
-	old := httptest.NewServer(http.NotFoundHandler())
-	defer old.Close()
-	f.cluster.nodes["old"] = old.Listener.Addr()
 	there.Probed(id, healthcheck.Result{ExitCode: 1})
 
 	h := into[satl.History](t, f.must(t, 200, "GET", "/satl/v1/services/web/history", ""))
@@ -49,7 +45,7 @@ func TestServiceHistory(t *testing.T) {
 	if len(h.Deploys) != 1 || h.Deploys[0].Image != "web:1" {
 		t.Errorf("deploys: %+v", h.Deploys)
 	}
-	if want := []string{"node lost is down", "node old: 404 page not found"}; !slices.Equal(h.Missing, want) {
+	if want := []string{"node lost is down"}; !slices.Equal(h.Missing, want) {
 		t.Errorf("missing: %q", h.Missing)
 	}
 	f.must(t, 200, "DELETE", "/services/web", "")

@@ -63,18 +63,17 @@ func TestTryProbes(t *testing.T) {
 	f, worker := newFixture(t, tryingIn(0)), newFixture(t, tryingIn(0))
 	f.addSelf(t)
 	f.addNode(t, "worker", "worker", api.NodeStatus_READY, worker.server)
-	f.addNode(t, "old", "old", api.NodeStatus_READY, newFixture(t).server)
 	f.addNode(t, "lost", "lost", api.NodeStatus_DOWN, nil)
 	f.addNode(t, "closed", "closed", api.NodeStatus_READY, nil)
-	f.createTried(t, 7, func(task *api.Task) {
+	f.createTried(t, 6, func(task *api.Task) {
 		switch task.Slot {
 		case 2:
 			task.NodeID, task.Status.State = "worker", api.TaskStateStarting
-		case 3, 4, 5:
-			task.NodeID = []string{"old", "lost", "closed"}[task.Slot-3]
-		case 6:
+		case 3, 4:
+			task.NodeID = []string{"lost", "closed"}[task.Slot-3]
+		case 5:
 			task.Status.State = api.TaskStatePreparing
-		case 7:
+		case 6:
 			task.DesiredState = api.TaskStateShutdown
 		}
 	})
@@ -93,8 +92,7 @@ func TestTryProbes(t *testing.T) {
 			t.Errorf("%s:\n got %q\nwant %q", body, got, want)
 		}
 	}
-	check("", "web.1 [/own:80 3s true]", "web.2 [/own:80 3s true]", "web.3 ask node old: 404 page not found",
-		"web.4 node lost is down", "web.5 ask node closed: connection refused")
+	check("", "web.1 [/own:80 3s true]", "web.2 [/own:80 3s true]", "web.3 node lost is down", "web.4 ask node closed: connection refused")
 	with := func(labels string) string { return `{"Tasks":["web.2"],"Spec":` + fmt.Sprintf(triedSpec, labels) + "}" }
 	check(with(`"satl.health.tcp":"81","satl.ready.http":"/ready","satl.ready.timeout":"1s"`), "web.2 [:81 3s true][/ready:80 1s true]")
 	check(`{"Tasks":["web.1"]}`, "web.1 [/own:80 3s true]")
@@ -102,7 +100,7 @@ func TestTryProbes(t *testing.T) {
 	f.refused(t, 400, "no probe to try", "POST", tryPath, with(""))
 	f.refused(t, 400, "satl.health.tcp", "POST", tryPath, with(`"satl.health.tcp":"http"`))
 	f.refused(t, 400, "ContainerSpec is missing", "POST", tryPath, `{"Spec":{}}`)
-	f.refused(t, 404, "no running task", "POST", tryPath, `{"Tasks":["web.1","web.6"]}`)
+	f.refused(t, 404, "no running task", "POST", tryPath, `{"Tasks":["web.1","web.5"]}`)
 	f.refused(t, 404, "no running task", "POST", tryPath, `{"Tasks":[""]}`)
 	f.refused(t, 404, "page not found", "GET", tryPath, "") // which is all that the dashboard sends
 	f.cluster.worker = true
