@@ -5,7 +5,6 @@ package compose
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -15,13 +14,6 @@ import (
 	"satld/internal/model/depends"
 	"satld/internal/model/facts"
 )
-
-// Stage is a group of services that are deployed together. The daemon's start order cannot wait for the end of a
-// running task, so the client does that between two stages.
-type Stage struct {
-	After    []string                   // services that must have completed
-	Services []stacktypes.ServiceConfig // each after its dependencies
-}
 
 // labelDependencies copies the depends_on of a normalized file, which includes links, to depends.LabelCompose.
 // Specs are derived from that label, so they are the same whichever services a command selects.
@@ -132,35 +124,9 @@ func alwaysRestarts(s types.ServiceConfig) bool {
 	return s.Restart == types.RestartPolicyAlways || s.Restart == types.RestartPolicyUnlessStopped
 }
 
-// Stages returns the stages of the project, at least one.
-func (p *Project) Stages() []Stage {
-	stages, placed := make([]Stage, 1), map[string]int{}
-	services := map[string]stacktypes.ServiceConfig{}
-	for _, s := range p.Stack.Services {
-		services[s.Name] = s
-	}
-	var place func(name string) int // compose-go has refused cycles
-	place = func(name string) int {
-		n, ok := placed[name]
-		if ok {
-			return n
-		}
-		var after []string
-		for other, on := range p.model.Services[name].DependsOn {
-			if n = max(n, place(other)); on.Condition == types.ServiceConditionCompletedSuccessfully {
-				n, after = max(n, place(other)+1), append(after, other)
-			}
-		}
-		if n == len(stages) {
-			stages = append(stages, Stage{})
-		}
-		after = append(after, stages[n].After...)
-		slices.Sort(after)
-		placed[name], stages[n] = n, Stage{slices.Compact(after), append(stages[n].Services, services[name])}
-		return n
-	}
-	for _, name := range slices.Sorted(maps.Keys(services)) {
-		place(name)
-	}
-	return stages
+// AwaitsCompletion reports whether a service of the project waits until the named one has completed.
+func (p *Project) AwaitsCompletion(name string) bool {
+	return slices.ContainsFunc(p.Stack.Services, func(s stacktypes.ServiceConfig) bool {
+		return p.model.Services[s.Name].DependsOn[name].Condition == types.ServiceConditionCompletedSuccessfully
+	})
 }

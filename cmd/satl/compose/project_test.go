@@ -3,7 +3,6 @@
 package compose
 
 import (
-	"fmt"
 	"maps"
 	"os"
 	"strings"
@@ -196,7 +195,7 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-func TestProfilesAndStages(t *testing.T) {
+func TestProfilesAndOrder(t *testing.T) {
 	const file = `services:
   api: {image: app, depends_on: {migrate: {condition: service_completed_successfully}}}
   migrate: {image: app, depends_on: {sql: {condition: service_healthy}}}
@@ -204,21 +203,21 @@ func TestProfilesAndStages(t *testing.T) {
   tool: {image: app, profiles: [debug], depends_on: [sql]}
 `
 	for _, c := range []struct{ env, profiles, services, want string }{
-		{want: "[] sql migrate [migrate] api"},
-		{profiles: "debug", want: "[] sql migrate tool [migrate] api"},
-		{env: "COMPOSE_PROFILES=x, debug", want: "[] sql migrate tool [migrate] api"},
-		{services: "tool", want: "[] sql tool"},
+		{want: "sql [migrate] api"},
+		{profiles: "debug", want: "sql [migrate] api tool"},
+		{env: "COMPOSE_PROFILES=x, debug", want: "sql [migrate] api tool"},
+		{services: "tool", want: "sql tool"},
 	} {
 		p, _, err := load(t, Options{Profiles: list(c.profiles)}, files{"compose.yaml": file, ".env": c.env}, list(c.services)...)
 		if err != nil {
 			t.Fatal(err)
 		}
 		var got []string
-		for _, stage := range p.Stages() {
-			got = append(got, fmt.Sprint(stage.After))
-			for _, s := range stage.Services {
-				got = append(got, s.Name)
+		for _, s := range p.InStartOrder() {
+			if p.AwaitsCompletion(s.Name) {
+				s.Name = "[" + s.Name + "]"
 			}
+			got = append(got, s.Name)
 		}
 		if strings.Join(got, " ") != c.want || !p.Defines("tool") || !p.Defines("api") || p.Defines("gone") {
 			t.Errorf("%+v: %s", c, got)

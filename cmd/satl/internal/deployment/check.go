@@ -5,7 +5,6 @@ package deployment
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	composetypes "github.com/docker/cli/cli/compose/types"
@@ -16,12 +15,9 @@ import (
 
 // checkProject returns an error if a service has no image, would lose the protection of a network, or cannot complete although others wait for that.
 func checkProject(p *compose.Project) error {
-	stages := p.Stages()
 	for _, s := range p.Stack.Services {
-		for _, stage := range stages {
-			if slices.Contains(stage.After, s.Name) && !canComplete(s.Deploy) {
-				return fmt.Errorf("services.%s: others wait until it has completed, so it cannot be global, always restart, or have a failure_action other than continue", s.Name)
-			}
+		if p.AwaitsCompletion(s.Name) && !canComplete(s.Deploy) {
+			return fmt.Errorf("services.%s: others wait until it has completed, so it cannot be global, always restart, or have a failure_action other than continue", s.Name)
 		}
 	}
 	return cmp.Or(p.CheckImages(), p.CheckNetworks())
@@ -29,7 +25,7 @@ func checkProject(p *compose.Project) error {
 
 func isJob(d composetypes.DeployConfig) bool { return strings.HasSuffix(d.Mode, "-job") }
 
-// canComplete reports whether a service in a Stage's After can end.
+// canComplete reports whether a service that others wait for can end.
 func canComplete(d composetypes.DeployConfig) bool {
 	return isJob(d) || facts.IsMigration(d.Labels)
 }
