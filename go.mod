@@ -288,7 +288,7 @@ require (
 )
 
 // BuildKit and go-containerregistry ask for later versions, but work with these. docker/cli 29 has other types than
-// those in our exported names, and 28 compiles with no later go-archive. SECURITY.md lists their advisories.
+// the API types that satld uses, and 28 compiles with no later go-archive. SECURITY.md lists their advisories.
 replace (
 	github.com/docker/cli => github.com/docker/cli v28.5.2+incompatible
 	github.com/moby/go-archive => github.com/moby/go-archive v0.1.0

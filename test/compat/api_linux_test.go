@@ -30,7 +30,7 @@ func (n *node) serves(route string) bool {
 
 // routes returns the routes that the code of the API registers.
 func (s *source) routes() (routes []string) {
-	methods := map[string]string{"get": "GET", "head": "HEAD", "post": "POST", "put": "PUT", "del": "DELETE", "delete": "DELETE"}
+	methods := map[string][]string{"get": {"GET"}, "head": {"HEAD"}, "check": {"GET", "HEAD"}, "post": {"POST"}, "put": {"PUT"}, "del": {"DELETE"}, "delete": {"DELETE"}}
 	var files []*ast.File
 	for pkg, of := range s.files {
 		if pkg == "satld/api" || strings.HasPrefix(pkg, "satld/api/internal/") {
@@ -43,9 +43,13 @@ func (s *source) routes() (routes []string) {
 			if !ok || len(call.Args) != 2 {
 				continue
 			}
-			if f, ok := call.Fun.(*ast.SelectorExpr); ok && methods[strings.ToLower(f.Sel.Name)] != "" {
+			f, ok := call.Fun.(*ast.SelectorExpr)
+			if !ok {
+				continue
+			}
+			for _, method := range methods[strings.ToLower(f.Sel.Name)] {
 				for _, path := range paths(call.Args[0]) {
-					routes = append(routes, methods[strings.ToLower(f.Sel.Name)]+" "+path)
+					routes = append(routes, method+" "+path)
 				}
 			}
 		}

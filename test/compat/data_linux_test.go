@@ -89,10 +89,7 @@ func (n *node) answer(line string, last ...string) string {
 func oneLine(text string) string { return strings.ReplaceAll(text, "\n", " | ") }
 
 // hasVolumes reports whether the release in a directory of testdata has volumes.
-func hasVolumes(t *testing.T, dir string) bool {
-	t.Helper()
-	return in(readList(t, filepath.Join(dir, "satl.txt")))("satl volume snapshot")
-}
+func hasVolumes(dir string) bool { return since(dir, "3095a71") }
 
 // sameContent compares content with what the release showed.
 func sameContent(t *testing.T, dir, kind string, got []string) {
@@ -143,7 +140,7 @@ func TestStateOfRelease(t *testing.T) {
 		n.checkHistory(dir)
 		n.checkProject(dir)
 		n.checkForum(dir)
-		sameContent(t, dir, "node", n.nodeContent(hasVolumes(t, dir)))
+		sameContent(t, dir, "node", n.nodeContent(hasVolumes(dir)))
 	})
 }
 

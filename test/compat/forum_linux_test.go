@@ -5,9 +5,7 @@ package compat
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
-	"testing"
 	"time"
 
 	"satld/api/satl"
@@ -16,10 +14,7 @@ import (
 
 // hasForum reports whether the release in a directory of testdata has fixed addresses, containers that stay
 // stopped, and volumes that record their replica.
-func hasForum(t *testing.T, dir string) bool {
-	t.Helper()
-	return in(readList(t, filepath.Join(dir, "labels.txt")))("satl.fixed-addresses")
-}
+func hasForum(dir string) bool { return since(dir, "5036306") }
 
 // forumProject has a replica that stores its data under its hostname in an unnamed volume, and one with a fixed address.
 const forumProject = `x-app: &app {image: "app:1", pull_policy: never, volumes: ["/var/lib/busybox:/bin/busybox:ro"], deploy: {update_config: {monitor: 100ms}}}
@@ -64,7 +59,7 @@ func (n *node) populateForum() {
 // checkForum uses what populateForum has left in a state directory, if the release has that.
 func (n *node) checkForum(dir string) {
 	n.t.Helper()
-	if !hasForum(n.t, dir) {
+	if !hasForum(dir) {
 		return
 	}
 	n.await(func(addresses string) bool { return strings.Contains(addresses, " 10.7.0.53/") }, n.forum("exec -T resolver busybox ip -o -4 addr")...)

@@ -10,17 +10,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 
 	"satld/api/satl"
 )
 
 // hasHistory reports whether the release in a directory of testdata records releases of stacks, incidents and bind mounts.
-func hasHistory(t *testing.T, dir string) bool {
-	t.Helper()
-	return in(readList(t, filepath.Join(dir, "satl.txt")))("satl incidents")
-}
+func hasHistory(dir string) bool { return since(dir, "bf36332") }
 
 // blogStack has mounts in another order than Docker's CLI gives them. Its parameter is a version.
 const blogStack = `services:
@@ -111,7 +107,7 @@ func (n *node) checkIncidents(dir string) {
 // checkHistory uses what populateHistory has left, if the release has that.
 func (n *node) checkHistory(dir string) {
 	n.t.Helper()
-	if !hasHistory(n.t, dir) {
+	if !hasHistory(dir) {
 		return
 	}
 	sameContent(n.t, dir, "releases", n.releaseContent())

@@ -89,22 +89,26 @@ func writeList(t *testing.T, dir, kind string, entries []string) {
 	check(t, os.WriteFile(filepath.Join(dir, kind+".txt"), []byte(text), 0o644))
 }
 
-// recorded returns the entries that any release has in its list of a kind.
-func recorded(t *testing.T, kind string) (entries []string) {
-	t.Helper()
-	for _, dir := range releases(t) {
-		list := readList(t, filepath.Join(dir, kind+".txt"))
-		if len(list) == 0 {
-			t.Fatalf("%s has no %s", dir, kind)
-		}
-		entries = append(entries, list...)
-	}
-	slices.Sort(entries)
-	return slices.Compact(entries)
+// released are the releases, oldest first.
+var released = []string{"9a80fcb", "3095a71", "c985597", "08cc460", "bf36332", "a70d7a8", "5036306"}
+
+// since reports whether a directory of testdata is that of a release, or of a later one.
+func since(dir, release string) bool {
+	return !slices.Contains(released[:slices.Index(released, release)], filepath.Base(dir))
 }
 
-// compare reports the entries of the releases that this tree does not have, unless a file such as
-// testdata/changed-fields.txt explains them. control is an entry that must be found missing.
+// recorded returns the last release's list of a kind.
+func recorded(t *testing.T, kind string) []string {
+	t.Helper()
+	list := readList(t, filepath.Join("testdata", released[len(released)-1], kind+".txt"))
+	if len(list) == 0 {
+		t.Fatalf("the last release has no %s", kind)
+	}
+	return list
+}
+
+// compare reports the entries of the last release that this tree does not have, unless
+// testdata/changed-<kind>.txt explains them. control is an entry that must be found missing.
 func compare(t *testing.T, kind, control string, has func(entry string) bool) {
 	t.Helper()
 	if has(control) {
@@ -118,7 +122,7 @@ func compare(t *testing.T, kind, control string, has func(entry string) bool) {
 	missing := slices.DeleteFunc(recorded(t, kind), has)
 	for _, entry := range missing {
 		if !slices.Contains(excused, entry) {
-			t.Errorf("a release has, and this tree lacks: %s", entry)
+			t.Errorf("the last release has, and this tree lacks: %s", entry)
 		}
 	}
 	for _, entry := range excused {

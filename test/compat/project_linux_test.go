@@ -4,17 +4,12 @@ package compat
 
 import (
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"testing"
 )
 
 // hasProject reports whether the release in a directory of testdata has stored deploys, and replicas that outlast their tasks.
-func hasProject(t *testing.T, dir string) bool {
-	t.Helper()
-	return in(readList(t, filepath.Join(dir, "labels.txt")))("satl.replica")
-}
+func hasProject(dir string) bool { return since(dir, "a70d7a8") }
 
 // wikiProject has a replica that notes its hostname in an unnamed volume, a migration, and a cron job.
 const wikiProject = `x-app: &app {image: "app:1", pull_policy: never, volumes: ["/var/lib/busybox:/bin/busybox:ro"]}
@@ -50,7 +45,7 @@ func (n *node) populateProject() {
 // checkProject uses what populateProject has left in a state directory, if the release has that.
 func (n *node) checkProject(dir string) {
 	n.t.Helper()
-	if !hasProject(n.t, dir) {
+	if !hasProject(dir) {
 		return
 	}
 	n.compose("start report")

@@ -34,7 +34,7 @@ func TestRecord(t *testing.T) {
 	t.Run("satld", func(t *testing.T) { writeList(t, dir, "satld", satldFlags(t, bin, s.flagCandidates())) })
 	t.Run("satl", func(t *testing.T) { writeList(t, dir, "satl", satlCommands(t, tree)) })
 	t.Run("api", func(t *testing.T) {
-		n, volumes := newNode(t, bin), hasVolumes(t, dir)
+		n, volumes := newNode(t, bin), hasVolumes(dir)
 		n.start()
 		for _, route := range s.routes() {
 			if !n.serves(route) {
@@ -45,7 +45,7 @@ func TestRecord(t *testing.T) {
 		n.populate(volumes)
 		fields := n.fields(volumes)
 		writeList(t, dir, "metrics", n.metrics(s))
-		if hasHistory(t, dir) {
+		if hasHistory(dir) {
 			fields = append(fields, n.historyFields()...)
 		}
 		writeList(t, dir, "fields", fields)
@@ -55,25 +55,25 @@ func TestRecord(t *testing.T) {
 
 // recordData writes a backup and a state directory, and what the release itself finds in the latter.
 func recordData(n *node, dir string) {
-	t, volumes := n.t, hasVolumes(n.t, dir)
+	t, volumes := n.t, hasVolumes(dir)
 	n.start()
 	n.extendCertificates()
 	n.populate(volumes)
-	if hasHistory(t, dir) {
+	if hasHistory(dir) {
 		n.populateHistory()
 		writeList(t, dir, "releases", n.releaseContent())
 		writeList(t, dir, "incidents", n.incidentContent())
 	}
-	if hasProject(t, dir) {
+	if hasProject(dir) {
 		n.populateProject()
 	}
-	if hasForum(t, dir) {
+	if hasForum(dir) {
 		n.populateForum()
 	}
 	writeList(t, dir, "cluster", n.clusterContent())
 
 	backup := "swarm backup backup"
-	if in(readList(t, filepath.Join(dir, "satl.txt")))("satl swarm backup --passphrase-file VALUE") {
+	if since(dir, "3095a71") {
 		check(t, os.WriteFile(n.path("passphrase"), []byte(passphrase), 0o600))
 		backup += " --passphrase-file passphrase"
 	}
