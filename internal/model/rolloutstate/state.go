@@ -3,7 +3,7 @@
 // Package rolloutstate has the typed state of a service's rollout, and its stored form.
 //
 // The store holds it in SwarmKit's UpdateStatus, which has fewer states than a rollout has phases. The
-// start of its message tells the phases apart. Only this package reads or writes these two fields: see status.go.
+// start of its message tells the phases apart. Only this package writes or parses that text: see status.go.
 package rolloutstate
 
 import (
