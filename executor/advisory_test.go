@@ -104,12 +104,3 @@ func TestHealthLabelOfImage(t *testing.T) {
 		})
 	}
 }
-
-func TestHealthLabelAcceptsALogin(t *testing.T) {
-	pass := advisorySettings(advisory.Check{Scheme: "http", Port: 80, Path: "/"}).Pass
-	for status, want := range map[int]bool{200: true, 302: true, 401: true, 403: true, 404: true, 500: false, 502: false} {
-		if pass.Contains(status) != want {
-			t.Errorf("%d passes: %t", status, !want)
-		}
-	}
-}

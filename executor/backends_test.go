@@ -102,7 +102,8 @@ func TestChoiceExplainsWhyATaskDoesNotServe(t *testing.T) {
 func TestTrafficStatus(t *testing.T) {
 	b := newBench(t)
 	defer b.close()
-	begun := &healthcheck.Health{Log: []healthcheck.Result{{ExitCode: 1}}, FailingStreak: 1}
+	begun := &healthcheck.Health{Log: []healthcheck.Result{{ExitCode: 1}}}
+	begun.Failing.Count = 1
 	for _, c := range []struct {
 		name              string
 		change            func(*Record)

@@ -32,7 +32,7 @@ func losesClients(r Record) bool {
 	if r.TaskID == "" || r.Host || r.KeepConnections {
 		return false
 	}
-	return r.Failing != "" && r.KeepsFailing || r.Condition(false).Unhealthy()
+	return r.Failing != "" && r.Lasting || r.Condition(false).Unhealthy()
 }
 
 // moveClients closes the connections of a task whenever it is withdrawn or ejected while another one serves, until ctx
@@ -69,10 +69,10 @@ func (r *run) moveClients(ctx context.Context) {
 // mayHaveQueue reports whether the task is busy, or may be because the other tasks are or because it is new. before is the last
 // result: a task that becomes calm later, such as its successor, says nothing about that queue.
 func (r *run) mayHaveQueue(before bool) bool {
-	if standing, _ := r.health.Recorded(); standing.NoQueue {
+	rec := r.c.record()
+	if rec.NoQueue {
 		return false
 	}
-	rec := r.c.record()
 	choice := r.backends.choice(rec)
 	if choice.Load == condition.Stalled {
 		return before || !choice.BesideCalm || rec.MayBeCold()

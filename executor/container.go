@@ -15,6 +15,7 @@ import (
 	"satld/executor/internal/record"
 	"satld/executor/internal/stop"
 	"satld/healthcheck"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/util/loop"
 	"satld/jail"
 )
@@ -85,17 +86,14 @@ type Container struct {
 	published   published          // what the traffic system knows of this run
 	unconfirmed bool               // the last update ended before the packet filter had it
 
-	pending   []healthcheck.Transition // changes of verdict not handled yet
-	orders    []stop.Order             // likewise
-	wake      chan struct{}            // wakes the goroutine of the run when there are any
-	health    *healthcheck.Health      // its last state, once the probing of this run has ended; nil until then
-	readiness *healthcheck.Health      // the same, of a readiness probe beside the liveness probe
-	required  healthcheck.Requirements
+	orders     []stop.Order                           // not handled yet
+	wake       chan struct{}                          // wakes the goroutine of the run for them, and for the actions of its judge
+	lastHealth [taskhealth.Probes]*healthcheck.Health // once the probing of this run has ended; nil until then
+	required   taskhealth.Requirements
 
 	probing sync.Map // has the addresses from which its probes are connected, as netip.AddrPort
 
 	probesOpened atomic.Int64 // how many connections
-	checking     sync.Mutex   // held while it is checked for ejection, so that its watches follow each other
 	listeners    listeners    // the last sample, taken while its probe failed
 	stall        stallSample  // the last one, taken while its probe timed out
 	inspected    inspection   // of its probe's command
@@ -122,7 +120,8 @@ func newContainer(rec Record) *Container {
 func (c *Container) newRun() {
 	c.ready, c.done, c.exit = make(chan struct{}), make(chan struct{}), new(runExit)
 	c.stuck, c.published = make(chan struct{}), unpublished
-	c.pending, c.orders, c.health, c.readiness = nil, nil, nil, nil
+	c.orders = nil
+	clear(c.lastHealth[:])
 	c.signalled.Store(false)
 }
 
@@ -195,21 +194,12 @@ func (c *Container) advance(to State, change func(*Record)) error {
 	return nil
 }
 
-// takeMail returns the changes of verdict and the orders to stop that were not handled yet, in order.
-func (c *Container) takeMail() (verdicts []healthcheck.Transition, orders []stop.Order) {
+// takeOrders returns the orders to stop that were not handled yet, in order.
+func (c *Container) takeOrders() (orders []stop.Order) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	verdicts, orders, c.pending, c.orders = c.pending, c.orders, nil, nil
-	return verdicts, orders
-}
-
-// addVerdict passes a change of verdict to the supervisor. The monitor calls it; it never
-// blocks.
-func (c *Container) addVerdict(t healthcheck.Transition) {
-	c.mu.Lock()
-	c.pending = append(c.pending, t)
-	c.mu.Unlock()
-	loop.Nudge(c.wake)
+	orders, c.orders = c.orders, nil
+	return orders
 }
 
 // aliasesOf returns the other names that the API finds a task's container by.

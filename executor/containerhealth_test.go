@@ -13,6 +13,7 @@ import (
 	"github.com/docker/go-connections/nat"
 
 	"satld/healthcheck"
+	"satld/healthcheck/taskhealth"
 )
 
 // startProbed starts a container of `run` that is probed every second.
@@ -40,7 +41,7 @@ func TestHealthOfContainersIsShown(t *testing.T) {
 		defer func() { b.close() }()
 		bad := failingSwitch(b)
 		id := startProbed(t, b, nil, "")
-		check := func(want healthcheck.Status) {
+		check := func(want taskhealth.Status) {
 			t.Helper()
 			synctest.Wait()
 			if s := mustGet(t, b, "one"); s.Health == nil || s.Health.Status != want || s.State != Running || !b.traffic.serving(id) {

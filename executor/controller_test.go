@@ -220,7 +220,7 @@ func TestAdoptedTaskKeepsServing(t *testing.T) {
 			t.Error("a healthy task lost its traffic when the daemon restarted")
 		}
 		s, err := b.node.Get("web.1")
-		if err != nil || s.Health == nil || s.Health.Status.String() != "starting" || s.Health.FailingStreak != 0 || len(s.Health.Log) != 0 {
+		if err != nil || s.Health == nil || s.Health.Status.String() != "starting" || s.Health.Failing.Count != 0 || len(s.Health.Log) != 0 {
 			t.Errorf("health after the restart: %+v, %v", s.Health, err)
 		}
 		time.Sleep(2 * time.Second)

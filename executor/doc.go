@@ -22,7 +22,8 @@
 // The State and phase of a container, and what operators have set, decide whether it gets
 // traffic: see Record.Condition.
 //
-// One goroutine owns each run of a container (supervise.go). Removing a container from
+// One goroutine owns each run of a container (supervise.go). It carries out the actions of the
+// judge of its health (verdict.go), which learns of sockets only through sampler.go. Removing a container from
 // traffic never waits for the disk: records are written in the background, except before a
 // container is created, started, removed or signalled.
 //

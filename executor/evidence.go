@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"satld/healthcheck"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/model/diskspace"
 )
 
@@ -42,12 +43,12 @@ func (e *taskExecutor) Evidence(ctx context.Context, taskIDs []string) map[strin
 func (rep *reporter) evidence(c *Container, rec Record) healthcheck.Evidence {
 	e := healthcheck.NoEvidence()
 	h := rep.probes.health(c)
-	if ready := rep.probes.readiness(c); h != nil && !h.Evidence.Failing() && ready != nil && (ready.Evidence.Failing() || ready.Passes > 0) {
+	if ready := rep.probes.readiness(c); h != nil && !h.Evidence.Failing() && ready != nil && (ready.Evidence.Failing() || ready.Run.Passes > 0) {
 		h = ready
 	}
 	if h != nil && h.Evidence.ProbeSequence != nil {
 		e = h.Evidence
-		e.Unhealthy, e.Passes = h.Status == healthcheck.Unhealthy, h.Passes
+		e.Unhealthy, e.Passes = h.Status == healthcheck.Unhealthy, h.Run.Passes
 	}
 	stopped := c.signalled.Load() || rec.Killed || !rec.CommandAt.IsZero()
 	if e.Failing() && rec.State.Live() && !stopped && rep.gone(rec) {
@@ -80,23 +81,17 @@ func (rep *reporter) listening(c *Container, rec Record) []healthcheck.Listener 
 	c.mu.Lock()
 	known, signalled := c.listeners, c.signalled.Load()
 	c.mu.Unlock()
-	if rec.Host || !rec.State.Live() || signalled || time.Since(known.at) < listenersFor {
+	if !rec.State.Live() || signalled || time.Since(known.at) < listenersFor {
 		return known.ports
 	}
-	err := rep.bg.bounded(consoleTimeout, func(ctx context.Context) error {
-		servers, err := rep.probes.servers(ctx, rec, false)
-		if err != nil {
-			return err
-		}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(rep.bg.ctx), consoleTimeout)
+	defer cancel()
+	if sight := rep.probes.newSampler(rec).Look(ctx, taskhealth.Look{At: taskhealth.TCPServers}); sight.Reading == taskhealth.Read {
 		known = listeners{at: time.Now()}
-		for _, s := range servers {
+		for _, s := range sight.Servers {
 			known.ports = append(known.ports, healthcheck.Listener{Port: s.Addr.Port(), Loopback: s.Addr.Addr().IsLoopback(), IPv6Only: s.IPv6Only})
 		}
 		known.ports = slices.Compact(known.ports)
-		return nil
-	})
-	if err != nil {
-		rep.log.with(rec).Debug("cannot list ports of task", "err", err) // it may have just ended
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -98,10 +98,8 @@ func (s *supervisor) noteRedirect(c *Container) {
 		return
 	}
 	var log []healthcheck.Result
-	for _, id := range []string{c.id, c.readyID()} {
-		if h, ok := s.probes.monitor.Get(id); ok {
-			log = append(log, h.Log...)
-		}
+	for _, h := range s.probes.current(c) {
+		log = append(log, h.Log...)
 	}
 	switch i := slices.IndexFunc(log, func(r healthcheck.Result) bool { return r.Passed() && r.Redirect() != 0 }); {
 	case i >= 0 && rec.Redirect == 0:

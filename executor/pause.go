@@ -24,7 +24,7 @@ func (a *containerAPI) Pause(ctx context.Context, ref string) error {
 	if c.record().State == Paused {
 		return fault.Conflict("container %s is already paused", c.record().Name)
 	}
-	a.probes.pause(c)
+	a.probes.monitor.Pause(c.id)
 	if err := c.advance(Paused, nil); err != nil { // it has ended in the meantime
 		return fault.Conflict("%v", err)
 	}
@@ -61,7 +61,7 @@ func (a *containerAPI) Unpause(ctx context.Context, ref string) error {
 
 // resumed records that a paused container runs again.
 func (a *containerAPI) resumed(c *Container) error {
-	a.probes.resume(c)
+	a.probes.monitor.Resume(c.id)
 	c.change(func(r *Record) {
 		if r.State == Paused { // it may have ended in the meantime
 			r.State = Running

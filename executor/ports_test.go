@@ -36,7 +36,7 @@ func TestClosedPortIsReported(t *testing.T) {
 			t.Fatal(err)
 		}
 		closed := &condition.Ports{
-			Closed: []condition.ClosedPort{{Proto: "tcp", Published: 8080, Target: 80}}, Instead: []uint16{3000}, Since: time.Now().Add(firstPortCheck).UTC(),
+			Closed: []condition.ClosedPort{{Proto: "tcp", Published: 8080, Target: 80}}, Instead: []uint16{3000}, Since: time.Now().Add(2 * time.Second).UTC(),
 		}
 		expect := func(at time.Time, want *condition.Ports) {
 			t.Helper()
@@ -48,6 +48,6 @@ func TestClosedPortIsReported(t *testing.T) {
 		}
 		expect(closed.Since, closed)
 		expect(corrected, closed)
-		expect(corrected.Add(closedPortCheck), nil)
+		expect(corrected.Add(15*time.Second), nil)
 	})
 }

@@ -5,17 +5,15 @@ package executor
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"slices"
 	"time"
 
-	"satld/executor/internal/record"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/internal/model/taskhealth"
+	"satld/healthcheck/taskhealth"
 	"satld/jail"
 	"satld/network"
 )
@@ -31,66 +29,43 @@ type probes struct {
 	log       logger
 }
 
-// readyID returns the monitor's ID for a readiness probe beside the container's liveness probe.
-func (c *Container) readyID() string { return c.id + "/ready" }
-
-// start begins to probe a container's run.
-func (p *probes) start(c *Container, policy healthcheck.Policy, pid int, adopted bool, node *healthNode) {
+// watch has the monitor judge a container's run. stopsAtOnce means that its replacement needs no permission.
+func (p *probes) watch(c *Container, pid int, adopted, stopsAtOnce bool, node *healthNode) {
 	rec := c.record()
-	watch := func(id string, role taskhealth.Role, s healthcheck.Settings, v record.Verdict) healthcheck.Watch {
-		made := p.newProbe(s, p.target(c, rec, pid))
-		return healthcheck.Watch{
-			ID: id, TaskID: rec.TaskID, Service: rec.ServiceID, Started: rec.Started, Proof: c.proof(),
-			Adopted: adopted, Proved: adopted && !v.Pending && !v.Waived && s.GatesRunning(), Withdrawn: adopted && v.Reason != "",
-			Settings: s, Probe: made, Changed: c.addVerdict, Failing: c.countFailing,
-			Node: node, Role: role,
-		}
+	dualStack := slices.ContainsFunc(p.networks.Attachments(rec.RuntimeID()), func(a network.Attachment) bool { return a.Addr6.IsValid() })
+	w := healthcheck.Watch{
+		ID: c.id, TaskID: rec.TaskID, Service: rec.ServiceID, Started: rec.Started, Policy: rec.Probing(), Node: node,
+		Setup: taskhealth.Setup{
+			Gated: rec.Probing().GatesRunning, StopsAtOnce: stopsAtOnce,
+			Ports: rec.Ports, ProbedPorts: rec.ProbedPorts(), UnprobedPort: rec.HasUnprobedPort(), DualStack: dualStack,
+			Label: rec.AdvisoryCheck(), OwnCommand: rec.OwnCommand,
+		},
+		NewProbe: func(s healthcheck.Settings) probe.Probe { return p.probeOf(c, pid, s) },
+		Current:  func() healthcheck.Settings { return c.record().Probing().Settings },
+		Adopted:  adopted, Recorded: rec.Findings,
 	}
-	live := watch(c.id, taskhealth.Live, policy.Settings, rec.Live)
-	live.Required, live.Waived, live.FastestPass = c.requirements, rec.Live.Waived, rec.FastestPass
-	live.Current = func() healthcheck.Settings { return c.record().Probing().Settings }
-	p.monitor.Watch(live)
-	if policy.Ready != nil {
-		p.monitor.Watch(watch(c.readyID(), taskhealth.Ready, policy.Ready.Settings, rec.Ready))
+	w.Recorded.Advisory = rec.AdvisoryState()
+	if rec.Replaceable() {
+		w.Condemned = rec.Reason
 	}
+	p.monitor.Watch(w)
 	if rec.State == Paused {
-		p.pause(c)
+		p.monitor.Pause(c.id)
 	}
 }
 
-// pause suspends the probes of a container.
-func (p *probes) pause(c *Container) {
-	p.monitor.Pause(c.id)
-	p.monitor.Pause(c.readyID())
+// probeOf returns a probe of a running container.
+func (p *probes) probeOf(c *Container, pid int, s healthcheck.Settings) probe.Probe {
+	rec := c.record()
+	t := p.target(c, rec)
+	if s.Kind == healthcheck.File {
+		t.Root = p.hostRoot(rec, pid)
+	}
+	return p.newProbe(s, t)
 }
 
-// resume undoes pause.
-func (p *probes) resume(c *Container) {
-	p.monitor.Resume(c.id)
-	p.monitor.Resume(c.readyID())
-}
-
-// countFailing records that a probe has begun or ended a streak of failures.
-func (c *Container) countFailing(failing bool) {
-	c.change(func(r *Record) {
-		if failing {
-			r.FailingProbes++
-		} else {
-			r.FailingProbes--
-		}
-	})
-}
-
-// target returns what a probe needs to reach a container: the container's own address, not a
-// published port, and its own root.
-func (p *probes) target(c *Container, r Record, pid int) probe.Target {
-	t := p.endpoint(c, r)
-	t.Root = p.hostRoot(r, pid)
-	return t
-}
-
-// endpoint is target for a probe that reads no file.
-func (p *probes) endpoint(c *Container, r Record) probe.Target {
+// target returns how a probe reaches a container: at its own address, and not at a published port.
+func (p *probes) target(c *Container, r Record) probe.Target {
 	t := probe.Target{Runner: p.runtime, ContainerID: r.RuntimeID(), Opened: c.noteProbe}
 	if r.Host {
 		t.Addr, t.Addr6, t.Shared = netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback(), true
@@ -128,19 +103,15 @@ func (p *probes) hostRoot(r Record, pid int) string {
 // stop ends the probing of a container, and waits for a limited time for a running probe. It
 // keeps the last health.
 func (p *probes) stop(c *Container) {
-	keep := func(id string, last **healthcheck.Health) {
-		if h, ok := p.monitor.Get(id); ok {
+	for role := range taskhealth.Probes {
+		if h, ok := p.monitor.Get(c.id, role); ok {
 			h.NextProbe, h.DueSince = time.Time{}, time.Time{}
 			c.mu.Lock()
-			*last = &h
+			c.lastHealth[role] = &h
 			c.mu.Unlock()
 		}
 	}
-	keep(c.id, &c.health)
-	keep(c.readyID(), &c.readiness)
-	err := p.bg.bounded(probeStopTimeout, func(ctx context.Context) error {
-		return errors.Join(p.monitor.Remove(ctx, c.id), p.monitor.Remove(ctx, c.readyID()))
-	})
+	err := p.bg.bounded(probeStopTimeout, func(ctx context.Context) error { return p.monitor.Remove(ctx, c.id) })
 	if err != nil {
 		p.log.with(c.record()).Warn("probe still running", "err", err)
 	}
@@ -153,7 +124,7 @@ func (p *probes) health(c *Container) *healthcheck.Health {
 	if c.record().Live.Waived {
 		return nil
 	}
-	if h, ok := p.monitor.Get(c.id); ok {
+	if h, ok := p.monitor.Get(c.id, taskhealth.Live); ok {
 		return &h
 	}
 	c.mu.Lock()
@@ -163,8 +134,8 @@ func (p *probes) health(c *Container) *healthcheck.Health {
 	}
 	h := healthcheck.Health{Log: []healthcheck.Result{}}
 	switch {
-	case c.health != nil:
-		h = *c.health
+	case c.lastHealth[taskhealth.Live] != nil:
+		h = *c.lastHealth[taskhealth.Live]
 	case c.rec.Failure() != "": // found by an earlier daemon
 		h.Status = healthcheck.Unhealthy
 	case !c.rec.State.Live() && c.rec.State != Restarting:
@@ -173,12 +144,22 @@ func (p *probes) health(c *Container) *healthcheck.Health {
 	return &h
 }
 
+// current returns the health by each probe of a container that is being probed.
+func (p *probes) current(c *Container) (all []healthcheck.Health) {
+	for role := range taskhealth.Probes {
+		if h, ok := p.monitor.Get(c.id, role); ok {
+			all = append(all, h)
+		}
+	}
+	return all
+}
+
 // readiness returns the current or last health by a readiness probe beside the liveness probe, or nil.
 func (p *probes) readiness(c *Container) *healthcheck.Health {
-	if h, ok := p.monitor.Get(c.readyID()); ok {
+	if h, ok := p.monitor.Get(c.id, taskhealth.Ready); ok {
 		return &h
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.readiness
+	return c.lastHealth[taskhealth.Ready]
 }

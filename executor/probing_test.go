@@ -21,6 +21,7 @@ import (
 
 	"satld/executor/internal/spec"
 	"satld/healthcheck"
+	"satld/healthcheck/taskhealth"
 )
 
 // labelled returns a task of service web with a healthcheck and these container labels.
@@ -127,7 +128,7 @@ func TestActionNoneKeepsItsStartPeriod(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		b.close()
 		b.open()
-		for _, want := range []healthcheck.Status{healthcheck.Starting, healthcheck.Unhealthy} {
+		for _, want := range []taskhealth.Status{healthcheck.Starting, healthcheck.Unhealthy} {
 			time.Sleep(40 * time.Second)
 			if s := mustGet(t, b, "web.1"); s.Health == nil || s.Health.Status != want || !s.Serving {
 				t.Errorf("serving %t, health %+v, want %v", s.Serving, s.Health, want)

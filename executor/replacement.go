@@ -6,8 +6,8 @@ import (
 	"context"
 	"time"
 
+	"satld/healthcheck/taskhealth"
 	"satld/internal/model/condition"
-	"satld/internal/model/taskhealth"
 	"satld/internal/model/traits"
 )
 
@@ -61,10 +61,10 @@ type answer struct {
 // requestReplacement asks the leader whether an unhealthy task may be stopped, unless the judge spares it, or a request
 // is under way or was just refused. Meanwhile the task is withdrawn, and still probed.
 func (r *run) requestReplacement(rec Record) {
-	switch standing, _ := r.health.Recorded(); {
-	case !rec.Replaceable(), standing.Spared == taskhealth.Excused:
+	switch {
+	case !rec.Replaceable(), rec.Spared == taskhealth.Excused:
 		r.leaderless = time.Time{}
-	case standing.Spared == taskhealth.InDoubt:
+	case rec.Spared != taskhealth.NotSpared:
 	case !r.needsPermission(rec):
 		r.stopUnhealthy("task unhealthy: withdrawn, stopping")
 	case r.answer != nil, r.askAgain != nil:

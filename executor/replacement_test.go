@@ -85,8 +85,8 @@ func TestUnhealthyWaitsForPermission(t *testing.T) {
 		if n := b.leader.times(); n != 11 {
 			t.Errorf("the leader was asked %d times in 10 s, want 11", n)
 		}
-		if s := mustGet(t, b, "web"); s.State != Running || s.Health.FailingStreak != 13 {
-			t.Errorf("state %v, streak %d; want the task probed while it waits", s.State, s.Health.FailingStreak)
+		if s := mustGet(t, b, "web"); s.State != Running || s.Health.Failing.Count != 13 {
+			t.Errorf("state %v, streak %d; want the task probed while it waits", s.State, s.Health.Failing.Count)
 		}
 		b.leader.set(false, errors.New("no leader"))
 		time.Sleep(5 * time.Second)

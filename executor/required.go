@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"satld/healthcheck"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/model/condition"
 	"satld/internal/util/loop"
 	"satld/swarmspec"
@@ -27,7 +28,7 @@ const (
 type Outage = condition.Outage
 
 // requirements returns what the container's probe must know of the services that it requires.
-func (c *Container) requirements() healthcheck.Requirements {
+func (c *Container) requirements() taskhealth.Requirements {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.required
@@ -84,7 +85,7 @@ func (s *supervisor) checkRequired(c *Container, live healthcheck.Settings) requ
 	}
 	switch {
 	case len(rec.Required()) == 0: // the label was removed
-		outage, q = Outage{}, healthcheck.Requirements{}
+		outage, q = Outage{}, taskhealth.Requirements{}
 	case v.unknown:
 		q.Patience = math.MaxInt64
 	default:

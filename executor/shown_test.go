@@ -55,7 +55,7 @@ func TestHealthIsShownToTheEnd(t *testing.T) {
 			t.Errorf("before the first probe: %+v", h)
 		}
 		time.Sleep(2500 * time.Millisecond) // after two probes the task is being stopped
-		if h := shown(); h.Status != healthcheck.Unhealthy || h.FailingStreak != 2 || !h.NextProbe.IsZero() {
+		if h := shown(); h.Status != healthcheck.Unhealthy || h.Failing.Count != 2 || !h.NextProbe.IsZero() {
 			t.Errorf("during the stop: %+v", h)
 		}
 		if err := <-ended; err == nil {

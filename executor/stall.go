@@ -51,10 +51,7 @@ func (rep *reporter) noteStall(c *Container) {
 
 // probeHangs reports whether any probe of a task hangs.
 func (rep *reporter) probeHangs(c *Container) bool {
-	return slices.ContainsFunc([]string{c.id, c.readyID()}, func(id string) bool {
-		h, ok := rep.probes.monitor.Get(id)
-		return ok && hangs(h.Evidence)
-	})
+	return slices.ContainsFunc(rep.probes.current(c), func(h healthcheck.Health) bool { return hangs(h.Evidence) })
 }
 
 // stall returns what may hold up a task. After its stop signal that is the last sample. Only Linux tells.

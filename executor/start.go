@@ -313,8 +313,8 @@ func (s *supervisor) started(ctx context.Context, c *Container, pid int, at time
 		c.orders = append(c.orders, recordedStop(rec))
 		c.mu.Unlock()
 		loop.Nudge(c.wake)
-	} else if policy.Probed {
-		s.probes.start(c, policy, pid, adopted, health)
+	} else {
+		s.probes.watch(c, pid, adopted, !s.needsPermission(rec), health)
 	}
 	s.bg.Go(func() { s.supervise(c, rec.RuntimeID(), health) })
 	return nil

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"satld/executor/internal/stop"
-	"satld/internal/model/taskhealth"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/util/loop"
 	"satld/jail"
 )
 
-// run is the state of the goroutine that owns one run of a container. It alone acts on verdicts, asks the
+// run is the state of the goroutine that owns one run of a container. It alone carries out the judge's actions, asks the
 // leader, and takes the steps of a stop. What may block for long runs beside it, and sends it the outcome.
 type run struct {
 	*supervisor
@@ -22,8 +22,10 @@ type run struct {
 	ctx  context.Context // ends with the process
 	done <-chan struct{}
 
-	health *healthNode
-	facts  taskhealth.Facts // as the judge of its health has last been told
+	facts       taskhealth.Facts // as the judge of its health has last been told
+	unpublished bool             // an action has changed its standing
+	publishing  <-chan struct{}  // closed when that is published; nil afterwards
+	ejected     bool             // as was last announced
 
 	stop         stop.State
 	interrupt    context.CancelFunc // ends the stop's action
@@ -40,13 +42,14 @@ type run struct {
 func (s *supervisor) supervise(c *Container, id string, health *healthNode) {
 	ctx, cancel := context.WithCancel(s.bg.ctx)
 	defer cancel()
+	context.AfterFunc(ctx, health.close)
 	_, done := c.run()
-	r := &run{supervisor: s, c: c, ctx: ctx, done: done, health: health, interrupt: func() {}}
+	r := &run{supervisor: s, c: c, ctx: ctx, done: done, interrupt: func() {}}
 	var exit jail.Exit
 	var err error
 	ended, gone := loop.Go(func() { exit, err = s.runtime.Wait(s.bg.ctx, id) }), s.processGone(ctx, id)
 	live, _ := c.record().Settings()
-	var lookout, mover, ports, listeners, lasting, advice context.CancelFunc
+	var mover, lasting context.CancelFunc
 	for {
 		var recheck <-chan time.Time
 		rec, changed := c.watch() // a label can add required services
@@ -54,21 +57,21 @@ func (s *supervisor) supervise(c *Container, id string, health *healthNode) {
 			s.checkRequired(c, live)
 			recheck = time.After(requiredInterval)
 		}
-		r.runWhile(mayEject(rec), &lookout, r.watchForFailure)
 		r.runWhile(losesClients(rec), &mover, r.moveClients)
-		r.runWhile(servesPorts(rec), &ports, r.watchPorts)
-		r.runWhile(mayLackClients(rec), &listeners, r.awaitListener)
 		r.runWhile(rec.MayYetLast(), &lasting, r.noteLasting)
-		r.runWhile(followsAdvisory(rec), &advice, r.watchAdvisory)
 		if facts := health.Facts(); facts != r.facts {
 			r.facts = facts
 			s.probes.monitor.Reconsider(c.id)
 		}
-		r.noteStruggle(rec)
+		if r.announceEjection(rec); r.ejected && recheck == nil {
+			recheck = time.After(returnInterval)
+		}
 		r.requestReplacement(rec)
 		select {
 		case <-changed:
 		case <-recheck:
+		case <-r.publishing:
+			r.publishing = nil
 		case <-r.askAgain:
 			r.askAgain = nil
 		case a := <-r.answer:
@@ -81,11 +84,11 @@ func (s *supervisor) supervise(c *Container, id string, health *healthNode) {
 			gone = nil
 			s.endTraffic(c, time.Now())
 		case <-c.wake:
-			verdicts, orders := c.takeMail()
-			if len(verdicts) > 0 {
-				s.handleVerdicts(c, verdicts)
+			for _, a := range health.take() {
+				r.act(a)
 			}
-			for _, o := range orders {
+			r.publishStanding()
+			for _, o := range c.takeOrders() {
 				r.step(o)
 			}
 		case <-ended:

@@ -28,9 +28,7 @@ func (e *taskExecutor) TryProbes(ctx context.Context, taskID string, spec health
 	if err != nil {
 		return nil, err
 	}
-	newProbe := func(s healthcheck.Settings) probe.Probe {
-		return e.probes.newProbe(s, e.probes.target(c, rec, pid))
-	}
+	newProbe := func(s healthcheck.Settings) probe.Probe { return e.probes.probeOf(c, pid, s) }
 	var trials []healthcheck.Trial
 	for _, s := range policy.All() {
 		e.log.with(rec).Info("trying probe", "kind", s.Kind.String(), "readiness", s.Readiness)

@@ -3,119 +3,123 @@
 package executor
 
 import (
-	"cmp"
 	"context"
 
 	dockerevents "github.com/docker/docker/api/types/events"
 
 	"satld/executor/internal/record"
-	"satld/healthcheck"
+	"satld/healthcheck/taskhealth"
+	"satld/internal/model/advisory"
+	"satld/internal/model/condition"
 	"satld/internal/util/loop"
 )
 
-// handleVerdicts sends a Docker event for each change of verdict, in order, and acts on the
-// decisive one of each probe. A container serves while all its probes admit it.
-func (s *supervisor) handleVerdicts(c *Container, all []healthcheck.Transition) {
-	rec := c.record()
-	if rec.Phase.Stops() {
+// act carries out an action of the judge. A container that was told to stop keeps what it had: that is the measure
+// for its successor.
+func (r *run) act(a taskhealth.Action) {
+	before := r.c.record()
+	if before.Phase.Stops() {
 		return
 	}
-	var first, second []healthcheck.Transition
-	for _, t := range all {
-		action := "health_status: "
-		if t.ID == c.id {
-			first = append(first, t)
-		} else {
-			second, action = append(second, t), "readiness_status: "
+	switch a.Do {
+	case taskhealth.Hold:
+		r.enter(record.PhaseStarting, a)
+	case taskhealth.Admit:
+		r.admit(before, a)
+	case taskhealth.Withdraw:
+		r.withdraw(before, a)
+	case taskhealth.Replace:
+		r.condemn(before, a)
+	case taskhealth.Announce:
+		event := "health_status: "
+		if a.Role == taskhealth.Ready {
+			event = "readiness_status: "
 		}
-		if t.From != t.To {
-			s.events.publish(rec, dockerevents.Action(action+t.To.String()))
+		r.events.publish(before, dockerevents.Action(event+a.Status.String()))
+	case taskhealth.Report:
+		r.report(before, a.Standing)
+	case taskhealth.Eject:
+		if a.Ejection != before.Ejection {
+			r.records.updateAsync(r.c, func(rec *Record) { rec.SetEjection(a.Ejection) })
+			r.unpublished = true
 		}
-	}
-	replaceable := rec.Replaceable()
-	if len(second) > 0 {
-		rec.Ready.Apply(second[len(second)-1])
-	}
-	var t healthcheck.Transition
-	if len(first) > 0 {
-		t = s.decisive(rec, first)
-		rec.Live.Apply(t)
-		rec.FastestPass = t.Health.FastestPass
-		replaceable = replaceable && !t.Reprieves()
-	}
-	c.change(func(r *Record) {
-		r.Live, r.Ready, r.FastestPass = rec.Live, rec.Ready, rec.FastestPass
-		if r.Phase == record.PhaseStarting && !replaceable {
-			r.Reason = "" // even if it has yet to pass its readiness probe
+	case taskhealth.Advise:
+		r.records.updateAsync(r.c, func(rec *Record) { rec.Advisory = a.Advisory })
+		if a.Advisory.Lasting && a.Advisory.Doubt == advisory.NoDoubt {
+			r.log.with(before).Warn("task fails the health label of its image", "reason", a.Advisory.Text())
 		}
+	case taskhealth.Prove:
+		r.c.change(func(rec *Record) { rec.Proof = a.Proof })
+	case taskhealth.Attest:
+		r.records.updateAsync(r.c, func(rec *Record) { rec.Evidence = a.Evidence })
+		r.unpublished = r.unpublished || before.Preset && before.Phase.Passed()
+	}
+}
+
+// enter records a verdict, and reports whether the container has entered its phase.
+func (r *run) enter(phase record.Phase, a taskhealth.Action) (entered bool) {
+	r.records.updateAsync(r.c, func(rec *Record) {
+		rec.Verdicts = a.Verdicts
+		entered = rec.Judge(phase, a.Reason)
 	})
-	switch why := cmp.Or(rec.NameProbe(rec.Live.Reason), rec.Ready.Reason); {
-	case t.Health.ReplaceReason != "":
-		s.replaceUnhealthy(c, rec.NameProbe(t.Health.ReplaceReason))
-	case replaceable:
-		s.records.saveAsync(c)
-	case why != "":
-		s.withdrawUnhealthy(c, why)
-	case rec.Live.Pending || rec.Ready.Pending:
-		s.records.saveAsync(c)
-	default:
-		s.handlePass(c)
-	}
+	return entered
 }
 
-// decisive returns the change to act on, of those that arrived since the last call. Usually
-// that is the last one, because it includes all results so far. But a change that requires a
-// replacement is final, even if a probe has passed since, unless the leader must permit the
-// replacement.
-func (s *supervisor) decisive(r Record, all []healthcheck.Transition) healthcheck.Transition {
-	for _, t := range all {
-		if t.Health.ReplaceReason != "" && !s.needsPermission(r) {
-			return t
-		}
-	}
-	return all[len(all)-1]
-}
-
-// handlePass puts a container into traffic after a passed probe.
-func (s *supervisor) handlePass(c *Container) {
-	before, entered := c.record(), false
-	s.noteRedirect(c) // so that its first status has the note
-	c.change(func(r *Record) { entered = r.Enter(record.PhaseServing, "") })
-	s.records.saveAsync(c) // a task that serves already may have lost its waiver
-	if !entered {
+// admit puts a container into traffic.
+func (r *run) admit(before Record, a taskhealth.Action) {
+	r.noteRedirect(r.c) // so that its first status has the note
+	if !r.enter(record.PhaseServing, a) {
 		return
 	}
-	if before.Reason != "" {
-		s.log.with(before).Info("task healthy again", "was", before.Reason)
+	if before.Phase.Passed() && before.Reason != "" {
+		r.log.with(before).Info("task healthy again", "was", before.Reason)
 	}
-	s.backends.update(context.WithoutCancel(s.bg.ctx), c)
-	c.mu.Lock()
-	loop.CloseOnce(c.ready)
-	c.mu.Unlock()
+	r.backends.update(context.WithoutCancel(r.bg.ctx), r.c)
+	r.c.mu.Lock()
+	loop.CloseOnce(r.c.ready)
+	r.c.mu.Unlock()
 }
 
-// withdrawUnhealthy withdraws a task that is unhealthy but not to be replaced yet, until it
-// passes its probe again. It ignores a task that has never passed, which is not in traffic.
-func (s *supervisor) withdrawUnhealthy(c *Container, reason string) {
-	var entered bool
-	s.records.updateAsync(c, func(r *Record) {
-		if entered = r.Enter(record.PhaseUnhealthy, reason); r.Phase == record.PhaseUnhealthy {
-			r.Reason = reason // one probe may have taken over from the other
-		}
+// withdraw takes a container out of traffic until it passes again.
+func (r *run) withdraw(before Record, a taskhealth.Action) {
+	if r.enter(record.PhaseUnhealthy, a) {
+		r.backends.update(r.bg.ctx, r.c)
+		r.log.with(before).Warn("task unhealthy: withdrawn", "reason", a.Reason)
+	}
+}
+
+// condemn takes a container out of traffic until it is stopped: see run.requestReplacement. A task is then FAILED,
+// and the restart policy of its service decides what follows.
+func (r *run) condemn(before Record, a taskhealth.Action) {
+	r.enter(record.PhaseReplaceable, a)
+	if r.needsPermission(before) && !before.Replaceable() {
+		r.backends.update(r.bg.ctx, r.c)
+		r.log.with(before).Warn("task unhealthy: withdrawn, waiting to be replaced", "reason", a.Reason)
+	}
+}
+
+// report records the load of a task. Only that is worth a write.
+func (r *run) report(before Record, s taskhealth.Standing) {
+	r.c.change(func(rec *Record) { rec.Standing = s })
+	if s.Load != before.Load || s.Overload != before.Overload {
+		r.records.saveAsync(r.c)
+	}
+	r.unpublished = r.unpublished || before.Preset && s.Load != before.Load
+	if before.Overload == condition.NoOverload && s.Overload != condition.NoOverload {
+		r.log.with(before).Warn("task overloaded: it passes its probe only late, or now and then")
+	}
+}
+
+// publishStanding publishes what actions have changed beside the verdict. It does not wait for another publication,
+// because a verdict may follow.
+func (r *run) publishStanding() {
+	if !r.unpublished {
+		return
+	}
+	done := make(chan struct{})
+	r.unpublished, r.publishing = false, done
+	r.bg.Go(func() {
+		defer close(done)
+		r.backends.updateStanding(r.ctx, r.c)
 	})
-	if !entered {
-		return
-	}
-	s.backends.update(s.bg.ctx, c)
-	s.log.with(c.record()).Warn("task unhealthy: withdrawn", "reason", reason)
-}
-
-// replaceUnhealthy withdraws an unhealthy container from traffic until it is stopped: see run.requestReplacement.
-// A task is then FAILED, and the restart policy of its service decides what follows.
-func (s *supervisor) replaceUnhealthy(c *Container, reason string) {
-	s.records.updateAsync(c, func(r *Record) { r.MarkReplaceable(reason) })
-	if rec := c.record(); s.needsPermission(rec) {
-		s.backends.update(s.bg.ctx, c)
-		s.log.with(rec).Warn("task unhealthy: withdrawn, waiting to be replaced", "reason", reason)
-	}
 }

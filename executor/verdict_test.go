@@ -3,7 +3,7 @@
 package executor
 
 import (
-	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -15,6 +15,7 @@ import (
 	"satld/executor/internal/record"
 	"satld/executor/internal/spec"
 	"satld/healthcheck"
+	"satld/healthcheck/taskhealth"
 )
 
 // An unhealthy task is withdrawn, stopped, and FAILED with the reason.
@@ -47,30 +48,15 @@ func TestUnhealthyIsWithdrawnThenStoppedThenFailed(t *testing.T) {
 	})
 }
 
-// If several changes arrive together, the last one counts because it contains
-// all the information. But a later pass does not save a container whose replacement
-// needs no permission.
-func TestDecisiveChange(t *testing.T) {
-	pass := healthcheck.Transition{To: healthcheck.Healthy}
-	withdrawn := healthcheck.Transition{To: healthcheck.Unhealthy, Health: healthcheck.Health{Withdrawn: true}}
-	unrecoverable := healthcheck.Transition{To: healthcheck.Unhealthy, Health: healthcheck.Health{Withdrawn: true, ReplaceReason: "unhealthy"}}
-	waits, never, atOnce := Record{TaskID: "t", Phase: record.PhaseServing}, Record{TaskID: "t"}, Record{Phase: record.PhaseServing}
-	s := &supervisor{leader: &fakeLeader{}}
-	for i, c := range []struct {
-		r    Record
-		all  []healthcheck.Transition
-		want int
-	}{
-		{atOnce, []healthcheck.Transition{pass, withdrawn}, 1},
-		{atOnce, []healthcheck.Transition{withdrawn, pass}, 1},
-		{atOnce, []healthcheck.Transition{withdrawn, unrecoverable, pass}, 1},
-		{waits, []healthcheck.Transition{unrecoverable, pass}, 1},
-		{waits, []healthcheck.Transition{unrecoverable, pass, unrecoverable}, 2},
-		{never, []healthcheck.Transition{unrecoverable, pass}, 1},
-	} {
-		if got := s.decisive(c.r, c.all); !reflect.DeepEqual(got, c.all[c.want]) {
-			t.Errorf("row %d: %+v, want change %d", i, got, c.want)
-		}
+func TestOnlyTheLastVerdictWaits(t *testing.T) {
+	n := &healthNode{c: newContainer(Record{})}
+	for _, do := range []taskhealth.Effect{taskhealth.Withdraw, taskhealth.Replace, taskhealth.Admit} {
+		n.Act([]taskhealth.Action{{Do: taskhealth.Announce}, {Do: do}})
+	}
+	n.Act([]taskhealth.Action{{Do: taskhealth.Report}})
+	want := []taskhealth.Action{{Do: taskhealth.Announce}, {Do: taskhealth.Announce}, {Do: taskhealth.Announce}, {Do: taskhealth.Admit}, {Do: taskhealth.Report}}
+	if got := n.take(); !slices.Equal(got, want) {
+		t.Errorf("got %+v", got)
 	}
 }
 
@@ -187,7 +173,7 @@ func TestHealthWithoutAMonitor(t *testing.T) {
 			r.Config = &container.Config{}
 		}
 		ctr := newContainer(r)
-		ctr.health = c.known
+		ctr.lastHealth[taskhealth.Live] = c.known
 		h, got := b.node.containerAPI.probes.health(ctr), ""
 		if h != nil {
 			got = h.Status.String()

@@ -273,7 +273,7 @@ func TestFreezeVolume(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if s := mustGet(t, b, id); s.State != Running || s.Health == nil || s.Health.FailingStreak > 0 {
+		if s := mustGet(t, b, id); s.State != Running || s.Health == nil || s.Health.Failing.Count > 0 {
 			t.Errorf("afterwards the container is %v, health %+v", s.State, s.Health)
 		}
 		if pauses := slices.DeleteFunc(b.j.all(), func(s string) bool { return s != "pause" && s != "resume" }); !slices.Equal(pauses, []string{"pause", "resume", "pause", "resume"}) {

@@ -13,6 +13,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/healthcheck/probe"
+	"satld/healthcheck/taskhealth"
 )
 
 // app is an application in virtual time with a Gated probe. It answers with a
@@ -91,19 +92,20 @@ type news struct {
 	last Health
 }
 
-func (n *news) told(t Transition) {
+func (n *news) told(a taskhealth.Action) {
 	n.b.turn()
-	text := fmt.Sprintf("%v %v", time.Since(n.b.t0), t.To)
-	if t.Health.Withdrawn {
+	text := fmt.Sprintf("%v %v", time.Since(n.b.t0), a.Status)
+	shown, withdrawn, replaced := n.b.health("a"), a.Live.Reason != "", a.Do == taskhealth.Replace
+	if withdrawn {
 		text += " withdrawn"
 	}
-	if t.Health.ReplaceReason != "" {
+	if replaced {
 		text += " replaced"
 	}
-	if shown := n.b.health(t.ID); shown.Status != t.To || shown.Withdrawn != t.Health.Withdrawn || shown.ReplaceReason != t.Health.ReplaceReason {
-		n.b.t.Errorf("told of %+v, readers see %+v", t.Health, shown)
+	if shown.Status != a.Status || shown.Withdrawn != withdrawn || shown.ReplaceReason != "" != replaced {
+		n.b.t.Errorf("told of %+v, readers see %+v", a, shown)
 	}
-	n.said, n.last = append(n.said, text), t.Health
+	n.said, n.last = append(n.said, text), shown
 }
 
 func (n *news) heard(want ...string) {
@@ -117,14 +119,14 @@ func (n *news) heard(want ...string) {
 // run starts an application and watches it by labels.
 func (b *bench) run(hc *container.HealthConfig, labels string, a *app) *news {
 	b.t.Helper()
-	return b.runAs(Watch{Settings: resolved(b.t, hc, labels), Started: time.Now()}, a)
+	return b.runAs(Watch{Started: time.Now()}, resolved(b.t, hc, labels), a)
 }
 
-func (b *bench) runAs(w Watch, a *app) *news {
+func (b *bench) runAs(w Watch, s Settings, a *app) *news {
 	n := &news{b: b}
 	a.t0, a.turn = b.t0, b.turn
-	w.ID, w.TaskID, w.Probe, w.Changed = "a", "task-a", a, n.told
-	b.Watch(w)
+	w.ID, w.TaskID, w.Node = "a", "task-a", onVerdict(n.told)
+	b.Watch(probedBy(w, s, a))
 	return n
 }
 

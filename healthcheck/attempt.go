@@ -9,7 +9,7 @@ import (
 
 	"satld/healthcheck/internal/judge"
 	"satld/healthcheck/probe"
-	"satld/internal/model/taskhealth"
+	"satld/healthcheck/taskhealth"
 )
 
 // attempt is a probe in flight. Only the loop uses it, except for ended.
@@ -28,11 +28,11 @@ type attempt struct {
 
 // attemptKey names the attempts that must not overlap, even across two watches of the same container.
 type attemptKey struct {
-	id      string
-	purpose judge.Purpose
+	id    string
+	track judge.Track
 }
 
-func (t *track) key() attemptKey { return attemptKey{t.of.ID, t.Purpose} }
+func (t *track) key() attemptKey { return attemptKey{t.of.ID, t.Track} }
 
 // ended is an attempt with its result, on its way back to the loop.
 type ended struct {
@@ -41,7 +41,7 @@ type ended struct {
 }
 
 // done reports whether the loop only has to wait for the attempt to end.
-func (a *attempt) done() bool { return a.stuck && (a.abandoned || !a.on.judged()) }
+func (a *attempt) done() bool { return a.stuck && (a.abandoned || !a.on.Judged()) }
 
 // releaseSlot frees the attempt's slot, if it still has it.
 func (a *attempt) releaseSlot() {
@@ -64,19 +64,18 @@ func (a *attempt) deadline() time.Time {
 // then counted as a failure.
 func (m *Monitor) start(t *track, now time.Time) {
 	c := t.of
-	if t.judged() {
-		m.amend(c, now)
-		c.shown.next = time.Time{}
+	if t.Judged() {
+		m.amend(t, now)
+		t.shown().next = time.Time{}
 		c.publish()
 	}
 	ctx, kill := context.WithCancel(context.Background())
-	a := &attempt{Attempt: c.task.state.Attempt(t.Track, now), on: t, lane: t.lane, kill: kill, ended: make(chan struct{}), begun: now}
+	a := &attempt{Attempt: c.state.Attempt(t.Track, now), on: t, lane: t.lane, kill: kill, ended: make(chan struct{}), begun: now}
 	a.overdue = now.Add(probe.SetupLimit).Add(a.Timeout).Add(KillLimit)
 	m.attempts[t.key()] = a
 	m.deadlines.put(a, a.deadline())
-	p := c.task.watches[a.With].Probe
 	m.workers.run(func() {
-		e := a.make(ctx, p, func() { m.noteStarted(a) })
+		e := a.make(ctx, func() { m.noteStarted(a) })
 		close(a.ended)
 		select {
 		case m.results <- ended{a, e}:
@@ -85,36 +84,41 @@ func (m *Monitor) start(t *track, now time.Time) {
 	})
 }
 
-// amend gives the judge the current settings of a probe.
-func (m *Monitor) amend(c *watched, now time.Time) {
-	if c.Current == nil {
+// amend gives the judge the current settings of the first probe.
+func (m *Monitor) amend(t *track, now time.Time) {
+	c := t.of
+	if t.Role != taskhealth.Live || c.Current == nil {
 		return
 	}
-	if rules := c.Current().rules(); rules != c.shown.probe.Rules {
-		m.step(c, judge.Amend{Role: c.Role, Rules: rules}, now)
+	if rules := c.Current().rules(); rules != c.state.Probes[t.Role].Rules {
+		m.step(c, judge.Amend{Role: t.Role, Rules: rules}, now)
 	}
 }
 
 // make runs outside the loop. It calls started when the probe runs.
-func (a *attempt) make(ctx context.Context, p probe.Probe, started func()) judge.Ended {
-	c, e := a.on.of, judge.Ended{Track: a.on.Track, Attempt: a.Attempt, Argv: a.on.of.Settings.Argv}
-	if a.on.Purpose == judge.Look {
-		e.Ports = c.Node.Ports(ctx)
-		return e
+func (a *attempt) make(ctx context.Context, started func()) judge.Ended {
+	c, e := a.on.of, judge.Ended{Track: a.on.Track, Attempt: a.Attempt}
+	if a.on.Role < taskhealth.Probes {
+		e.Argv = a.on.shown().Argv
 	}
-	if c.Around != nil && a.on.judged() {
-		e.Result = c.Around(ctx, a.Timeout, func() Result { return a.probe(ctx, p, started) })
-	} else {
+	if p := c.probeOf(a.With); p != nil {
 		e.Result = a.probe(ctx, p, started)
+	} else {
+		started()
+		now := time.Now()
+		e.Result = Result{Start: now, End: now}
 	}
-	if c.Node == nil || ctx.Err() != nil {
+	if ctx.Err() != nil {
 		return e
 	}
-	failed := !e.Result.Passed()
-	if failed && a.Vitals.AfterFailure || !failed && a.Vitals.AfterPass {
-		e.Vitals = c.Node.Vitals(ctx)
+	look, failed := a.AfterPass, !e.Result.Passed()
+	if failed {
+		look = a.AfterFailure
 	}
-	if a.on.Role == taskhealth.Checks || a.on.judged() && failed {
+	if look.At != taskhealth.Nothing {
+		e.Sight = c.Node.Look(ctx, look)
+	}
+	if a.on.Role == taskhealth.Checks || a.on.Judged() && failed {
 		e.Seen = c.Node.Observe(ctx, failed)
 	}
 	return e
@@ -147,10 +151,10 @@ func (m *Monitor) noteStarted(a *attempt) {
 // endSetup records that an attempt's probe runs, or has ended without running.
 func (m *Monitor) endSetup(a *attempt, now time.Time) {
 	a.releaseSlot()
-	if c := a.on.of; a.on.judged() && !a.abandoned && !c.shown.dueSince.IsZero() {
-		m.metrics.delay.Observe(now.Sub(c.shown.dueSince).Seconds())
-		c.shown.dueSince = time.Time{}
-		c.publish()
+	if t := a.on; t.Judged() && !a.abandoned && !t.shown().dueSince.IsZero() {
+		m.metrics.delay.Observe(now.Sub(t.shown().dueSince).Seconds())
+		t.shown().dueSince = time.Time{}
+		t.of.publish()
 	}
 }
 
@@ -167,7 +171,7 @@ func (m *Monitor) finish(e ended, now time.Time) {
 	case a.stuck:
 		m.step(t.of, judge.Skipped{Track: t.Track}, now)
 	case e.event.Counts():
-		m.stepResult(t.of, e.event, e.event.Result, now)
+		m.stepResult(t, e.event, e.event.Result, now)
 	default:
 		m.step(t.of, e.event, now)
 	}
@@ -204,16 +208,18 @@ func (m *Monitor) countStuck(a *attempt, now time.Time) {
 		Start: a.begun, End: now, ExitCode: -1, Phase: probe.PhaseRun,
 		Output: fmt.Sprintf("Health check has not ended after %v and cannot be killed", now.Sub(a.begun).Round(time.Millisecond)),
 	}
-	m.stepResult(c, judge.Stuck{Role: c.Role, Result: r}, r, now)
-	w := &c.task.state.Probes[c.Role]
-	a.overdue = now.Add(max(w.Wait(c.facts())+w.Rules.Timeout, MinDuration))
+	m.stepResult(a.on, judge.Stuck{Role: a.on.Role, Result: r}, r, now)
+	w := &c.state.Probes[a.on.Role]
+	a.overdue = now.Add(max(w.Wait(c.Node.Facts())+w.Rules.Timeout, MinDuration))
 }
 
-// inFlight returns a channel for each attempt of a watch that is in flight. It is closed when that has ended.
-func (m *Monitor) inFlight(id string) (ends []<-chan struct{}) {
-	for purpose := range judge.Purposes {
-		if a := m.attempts[attemptKey{id, purpose}]; a != nil {
-			ends = append(ends, a.ended)
+// inFlight returns a channel for each attempt of a container's first roles that is in flight. It is closed when that has ended.
+func (m *Monitor) inFlight(id string, roles taskhealth.Role) (ends []<-chan struct{}) {
+	for role := range roles {
+		for purpose := range judge.Purposes {
+			if a := m.attempts[attemptKey{id, judge.Track{Role: role, Purpose: purpose}}]; a != nil {
+				ends = append(ends, a.ended)
+			}
 		}
 	}
 	return ends

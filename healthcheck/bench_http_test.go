@@ -179,10 +179,8 @@ func BenchmarkManyHTTPProbes(b *testing.B) {
 		started := begun.Add(PublishedInterval * time.Duration(i) / time.Duration(*manyProbes))
 		time.Sleep(time.Until(started))
 		get := &probe.HTTP{Target: probe.Target{Addr: server.Addr()}, Port: server.Port(), Path: "/healthz", Pass: probe.GatePass}
-		m.Watch(Watch{
-			ID: fmt.Sprintf("%064x", i), Service: strconv.Itoa(i / 10), Started: started,
-			Settings: s, Probe: &timedProbe{Probe: get, due: started.Add(PublishedInterval), to: &all},
-		})
+		w := Watch{ID: fmt.Sprintf("%064x", i), Service: strconv.Itoa(i / 10), Started: started}
+		m.Watch(probedBy(w, s, &timedProbe{Probe: get, due: started.Add(PublishedInterval), to: &all}))
 	}
 	time.Sleep(PublishedInterval)
 	all.take()

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"satld/healthcheck/taskhealth"
 )
 
 // instant is a probe that passes at once and counts its attempts.
@@ -33,7 +35,7 @@ func BenchmarkMonitor1000(b *testing.B) {
 	go func() { done <- m.Run(ctx) }()
 	s := Settings{Interval: time.Millisecond, StartInterval: time.Millisecond, Timeout: sec, Retries: 3}
 	for i := range watches {
-		m.Watch(Watch{ID: fmt.Sprintf("container-%04d", i), Settings: s, Probe: instant{&n}})
+		m.Watch(probedBy(Watch{ID: fmt.Sprintf("container-%04d", i)}, s, instant{&n}))
 	}
 	b.ReportAllocs()
 	b.ResetTimer()
@@ -59,10 +61,10 @@ func BenchmarkGet(b *testing.B) {
 	ctx, stop := context.WithCancel(b.Context())
 	done := make(chan error, 1)
 	go func() { done <- m.Run(ctx) }()
-	m.Watch(Watch{ID: "a", Settings: Settings{Interval: time.Millisecond, StartInterval: time.Millisecond, Timeout: sec, Retries: 3}, Probe: instant{&n}})
+	m.Watch(probedBy(Watch{ID: "a"}, Settings{Interval: time.Millisecond, StartInterval: time.Millisecond, Timeout: sec, Retries: 3}, instant{&n}))
 	b.ReportAllocs()
 	for b.Loop() {
-		h, _ := m.Get("a")
+		h, _ := m.Get("a", taskhealth.Live)
 		runtime.KeepAlive(h)
 	}
 	stop()

@@ -68,7 +68,7 @@ func WorstStart(s Settings) time.Duration {
 
 // worstOwnStart is WorstStart without the time that Docker would allow.
 func worstOwnStart(s Settings) time.Duration {
-	first := NextDelay(Health{}, s)
+	first := s.firstDelay()
 	switch {
 	case s.Action == None:
 		return 0

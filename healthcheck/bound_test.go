@@ -55,7 +55,7 @@ func TestBoundsHold(t *testing.T) {
 		t.Run(c.labels, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, b *bench) {
 				s := resolved(t, c.hc, c.labels)
-				first := NextDelay(Health{}, s)
+				first := s.firstDelay()
 				a := &app{answer: func(at time.Duration) int { return map[bool]int{true: 200, false: hangs0}[at <= first] }}
 				n := b.run(c.hc, c.labels, a)
 				var withdrawn, replaced time.Duration
@@ -129,12 +129,12 @@ func TestDips(t *testing.T) {
 		p := answers(func(i int) int { return map[bool]int{true: 1, false: 0}[i%4 == 2 || i%4 == 3] })
 		b.watch("a", Settings{Interval: 5 * sec, Retries: 3}, p)
 		b.pass(22 * sec)
-		if h := b.health("a"); p.count() != 4 || len(h.Dips) != 1 || h.Dips[0].Sub(b.t0) != 10*sec {
-			t.Errorf("after %d probes: %v", p.count(), h.Dips)
+		if h := b.health("a"); p.count() != 4 || len(h.Run.Dips) != 1 || h.Run.Dips[0].Sub(b.t0) != 10*sec {
+			t.Errorf("after %d probes: %v", p.count(), h.Run.Dips)
 		}
 		b.pass(5 * time.Minute)
-		if h := b.health("a"); len(h.Dips) != MaxDips {
-			t.Errorf("%d dips are kept", len(h.Dips))
+		if h := b.health("a"); len(h.Run.Dips) != MaxDips {
+			t.Errorf("%d dips are kept", len(h.Run.Dips))
 		}
 		if got := strings.Count(b.log.String(), "health is flapping"); got != 1 {
 			t.Errorf("said %d times:\n%s", got, b.log.String())
@@ -145,8 +145,8 @@ func TestDips(t *testing.T) {
 		}
 	})
 	// Failures before the first pass are not a dip.
-	h := Fold(Fold(Health{}, Settings{Retries: 3}, epoch, Result{ExitCode: 1}), Settings{Retries: 3}, epoch, Result{})
-	if len(h.Dips) != 0 {
-		t.Errorf("%v", h.Dips)
+	h := judged(judged(Health{}, Settings{Retries: 3}, epoch, Result{ExitCode: 1}), Settings{Retries: 3}, epoch, Result{})
+	if len(h.Run.Dips) != 0 {
+		t.Errorf("%v", h.Run.Dips)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"satld/healthcheck/probe"
+	"satld/healthcheck/taskhealth"
 )
 
 // fakeProbe is a Probe whose function gets the number of the attempt, from 1, and
@@ -169,13 +170,28 @@ func (b *bench) of(id string, s Settings, p probe.Probe) Watch {
 	if s.Timeout == 0 {
 		s.Timeout = 30 * sec
 	}
-	return Watch{ID: id, TaskID: "task-" + id, Started: time.Now(), Settings: s, Probe: p, Changed: func(t Transition) {
+	from := Starting
+	told := onVerdict(func(a taskhealth.Action) {
 		b.turn()
-		if h, ok := b.Get(t.ID); !ok || h.Status != t.To {
-			b.t.Errorf("told of %v while readers see %v", t.To, h.Status)
+		if h, ok := b.Get(id, taskhealth.Live); !ok || h.Status != a.Status {
+			b.t.Errorf("told of %v while readers see %v", a.Status, h.Status)
 		}
-		b.said = append(b.said, fmt.Sprintf("%v %s: %v -> %v", time.Since(b.t0), t.ID, t.From, t.To))
-	}}
+		b.said, from = append(b.said, fmt.Sprintf("%v %s: %v -> %v", time.Since(b.t0), id, from, a.Status)), a.Status
+	})
+	w := Watch{ID: id, TaskID: "task-" + id, Started: time.Now(), Node: told}
+	w.Recorded.Live.Pending = true
+	return probedBy(w, s, p)
+}
+
+// all returns the health of every watched container, by its ID.
+func (b *bench) all() map[string]Health {
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	all := map[string]Health{}
+	for id, c := range b.registry {
+		all[id], _ = c.read(taskhealth.Live)
+	}
+	return all
 }
 
 // pass advances virtual time.
@@ -188,7 +204,7 @@ func (b *bench) pass(d time.Duration) {
 // health returns a container's health, which must be watched.
 func (b *bench) health(id string) Health {
 	b.t.Helper()
-	h, ok := b.Get(id)
+	h, ok := b.Get(id, taskhealth.Live)
 	if !ok {
 		b.t.Fatalf("%s is not watched", id)
 	}

@@ -11,14 +11,14 @@ import (
 
 func TestBusyAndPatience(t *testing.T) {
 	s, started := Settings{Retries: 2}, time.Unix(1000, 0)
-	h := Fold(Health{}, s, started, Result{Start: started, End: started})
+	h := judged(Health{}, s, started, Result{Start: started, End: started})
 	for i, step := range []struct{ busy, withdrawn, replaced bool }{
 		{busy: true}, {busy: true}, {}, {busy: true}, {},
 		{withdrawn: true}, {withdrawn: true}, {withdrawn: true, replaced: true},
 		{busy: true},
 	} {
 		at := started.Add(time.Duration(i) * 10 * time.Second)
-		h = Fold(h, s, started, Result{Start: at, End: at, ExitCode: -1, Busy: step.busy, Patience: 30 * time.Second})
+		h = judged(h, s, started, Result{Start: at, End: at, ExitCode: -1, Busy: step.busy, Patience: 30 * time.Second})
 		if h.Withdrawn != step.withdrawn || (h.ReplaceReason != "") != step.replaced {
 			t.Errorf("result %d: withdrawn %t, reason %q; want %+v", i, h.Withdrawn, h.ReplaceReason, step)
 		}

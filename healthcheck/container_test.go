@@ -67,11 +67,11 @@ func TestProbeTimesOfContainers(t *testing.T) {
 		started := time.Now()
 		now, h := started, Health{}
 		for _, want := range c.want {
-			now = now.Add(NextDelay(h, p.Settings))
+			now = now.Add(stateOf(h, p.Settings, started).Delay())
 			if got := int(now.Sub(started).Seconds()); got != want {
 				t.Errorf("%+v: a probe after %d s, want %d", c.hc, got, want)
 			}
-			h = Fold(h, p.Settings, started, Result{Start: now, End: now, ExitCode: 1})
+			h = judged(h, p.Settings, started, Result{Start: now, End: now, ExitCode: 1})
 		}
 	}
 }

@@ -6,14 +6,14 @@
 // long it takes to detect a failure, and Detail explains why a deploy failed.
 //
 // One pure step judges a task: see package healthcheck/internal/judge, whose comment has the table of states and
-// events. Health is a view of its state, and Fold applies its rules for one probe.
+// events. Health is a view of its state for one probe.
 //
-// The Monitor runs every probe that the step asks for: regular ones, late ones, and the checks for ejection. It is
-// one loop with one timer and a heap of due times. It limits how many probes are being started, and shares that
-// between services: see lane. A task has a Watch for each of its probes, and one for its checks.
+// The Monitor makes every attempt that the step asks for: regular probes, late ones, the checks for ejection, those of
+// an image's health label, and looks at a task's sockets. It is one loop with one timer and a heap of due times. It
+// limits how many probes are being started, and shares that between services: see lane.
 //
-// Package executor states facts and acts on the outcome. Health is not stored: after a restart, the daemon starts
-// with no results.
+// Package executor states facts and carries out the step's actions: see package taskhealth. Results are not stored.
+// After a restart, the daemon continues from the findings in the container's record.
 //
 // The rules are in docs/reference/health/healthchecks.md.
 package healthcheck

@@ -11,6 +11,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"pgregory.net/rapid"
 
+	"satld/healthcheck/internal/judge"
 	"satld/healthcheck/probe"
 	"satld/internal/model/facts"
 	"satld/internal/model/guess"
@@ -26,16 +27,16 @@ type fate struct{ healthy, waived, withdrawn, replaced time.Duration }
 func playOut(s Settings, w behaviour, until time.Duration) (f fate, h Health) {
 	started := time.Unix(1e9, 0)
 	for now := started; now.Sub(started) < until && f.replaced == 0; {
-		if now = now.Add(NextDelay(h, s)); !h.StartBound.IsZero() && !h.StartBound.After(now) {
-			now = h.StartBound
-			h = Expire(h, s)
+		if now = now.Add(stateOf(h, s, started).Delay()); !h.Start.Bound.IsZero() && !h.Start.Bound.After(now) {
+			now = h.Start.Bound
+			h = stepped(h, s, started, judge.Due{}, now)
 		} else {
 			r, took := w(now.Sub(started))
-			if timeout := AttemptTimeout(h, s, started, now); took > timeout {
+			if timeout := stateOf(h, s, started).TimeoutAt(now); took > timeout {
 				r, took = Result{ExitCode: -1, Phase: probe.PhaseRun}, timeout
 			}
 			r.Start, r.End = now, now.Add(took)
-			h, now = Fold(h, s, started, r), r.End
+			h, now = judged(h, s, started, r), r.End
 		}
 		note := func(first *time.Duration, happened bool) {
 			if happened && *first == 0 {

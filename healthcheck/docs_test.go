@@ -152,7 +152,7 @@ func profilesTable(t *testing.T) [][]string {
 	rows := [][]string{{"Profile", "First probe", "Every", "Timeout", "Start fails", "Out of traffic after", "Replaced after", "Longest time until traffic stops"}}
 	for _, p := range []Profile{Docker, Automatic, Gate} {
 		s := resolved(t, nil, "http=/health profile="+p.String())
-		first, start := NextDelay(Health{}, s), "when the retries are used up after the start period"
+		first, start := s.firstDelay(), "when the retries are used up after the start period"
 		pace := human(s.Interval)
 		switch {
 		case p == Gate:

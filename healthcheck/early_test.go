@@ -3,24 +3,16 @@
 package healthcheck
 
 import (
-	"context"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
 
-	"satld/internal/model/taskhealth"
+	"satld/healthcheck/taskhealth"
 )
 
-// startingNode is that of a starting task with the preset, which listens.
-type startingNode struct{ presetNode }
-
-func (*startingNode) Facts() taskhealth.Facts { return taskhealth.Facts{OfService: true, Preset: true} }
-
-func (*startingNode) Ports(context.Context) taskhealth.Ports {
-	return taskhealth.Ports{Listening: []uint16{80}}
-}
+var startingWithPreset = taskhealth.Facts{OfService: true, Preset: true}
 
 func TestWhichProbesAreEarly(t *testing.T) {
 	command := []string{"CMD", "x"}
@@ -55,8 +47,7 @@ func TestWhichProbesAreEarly(t *testing.T) {
 		}
 		inBubble(t, func(t *testing.T, b *bench) {
 			w := b.of("a", policy.Settings, always(0))
-			w.Node = new(startingNode)
-			b.Watch(w)
+			b.Watch(withFacts(w, startingWithPreset))
 			b.pass(100 * time.Millisecond)
 			if got := b.health("a").Status; (got == Healthy) != c.early {
 				t.Errorf("%+v: %v after 100 ms", c, got)
@@ -69,8 +60,7 @@ func TestOnlyAnEarlyPassShows(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bench) {
 		p := answers(func(n int) int { return max(0, 10-n) })
 		w := b.of("a", Settings{Interval: time.Minute, Retries: 1}, p)
-		w.Node = new(startingNode)
-		b.Watch(w)
+		b.Watch(withFacts(w, startingWithPreset))
 
 		b.pass(475 * time.Millisecond)
 		h := b.health("a")

@@ -50,7 +50,7 @@ type Evidence struct {
 	Listening []Listener `json:"listening,omitempty"`
 	// Unhealthy reports whether that was the verdict.
 	Unhealthy bool `json:"unhealthy,omitempty"`
-	// Passes is Health.Passes.
+	// Passes is Health.Run.Passes.
 	Passes int `json:"passes,omitempty"`
 	// Readiness reports whether the probes are those of readiness.
 	Readiness bool `json:"readiness,omitempty"`

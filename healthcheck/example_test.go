@@ -13,6 +13,8 @@ import (
 
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
+	"satld/healthcheck/taskhealth"
+	"satld/internal/util/loop"
 )
 
 // Labels that ask for an HTTP probe with the timings of profile automatic.
@@ -47,28 +49,6 @@ func ExampleResolve_invalid() {
 	// invalid healthcheck: Interval must be 0 or >= 1ms, not 1us
 }
 
-// A container that starts within its grace period, recovers once, and then
-// keeps failing.
-func ExampleFold() {
-	settings := healthcheck.Settings{Interval: 5 * time.Second, Retries: 2, StartPeriod: 8 * time.Second}
-	started := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-	var health healthcheck.Health
-	for i, exitCode := range []int{1, 0, 1, 0, 1, 1} {
-		at := started.Add(time.Duration(i+1) * settings.Interval)
-		health = healthcheck.Fold(health, settings, started, healthcheck.Result{Start: at, End: at, ExitCode: exitCode})
-		fmt.Printf("%2.0fs exit code %d: %v, streak %d\n", at.Sub(started).Seconds(), exitCode, health.Status, health.FailingStreak)
-	}
-	fmt.Println(health.ReplaceReason)
-	// Output:
-	//  5s exit code 1: starting, streak 0
-	// 10s exit code 0: healthy, streak 0
-	// 15s exit code 1: healthy, streak 1
-	// 20s exit code 0: healthy, streak 0
-	// 25s exit code 1: healthy, streak 1
-	// 30s exit code 1: unhealthy, streak 2
-	// unhealthy: 2/2 probes failed, last exit code 1
-}
-
 // echo is a runner that passes every command. The real one is in package jail.
 type echo struct{}
 
@@ -76,6 +56,23 @@ func (echo) RunProbe(_ context.Context, _ string, argv []string, out io.Writer, 
 	started()
 	fmt.Fprint(out, argv)
 	return 0, nil
+}
+
+// admissions is the node of a container that no service owns. The real one is in package executor.
+type admissions struct {
+	taskhealth.Node
+	admitted chan struct{}
+}
+
+func (admissions) Facts() taskhealth.Facts                                  { return taskhealth.Facts{} }
+func (admissions) Observe(context.Context, bool) (o taskhealth.Observation) { return o }
+
+func (n admissions) Act(actions []taskhealth.Action) {
+	for _, a := range actions {
+		if a.Do == taskhealth.Admit {
+			loop.Nudge(n.admitted)
+		}
+	}
 }
 
 // A container is watched until its first pass.
@@ -91,21 +88,22 @@ func ExampleMonitor() {
 	if err != nil {
 		fmt.Println(err)
 	}
-	changes := make(chan healthcheck.Transition, 1)
+	node := admissions{admitted: make(chan struct{}, 1)}
 	monitor.Watch(healthcheck.Watch{
-		ID: "web", Started: time.Now(),
-		Settings: policy.Settings,
-		Probe:    healthcheck.NewProbe(policy.Settings, probe.Target{Runner: echo{}, ContainerID: "web"}),
-		Changed:  func(t healthcheck.Transition) { changes <- t },
+		ID: "web", Started: time.Now(), Policy: policy, Node: node,
+		NewProbe: func(s healthcheck.Settings) probe.Probe {
+			return healthcheck.NewProbe(s, probe.Target{Runner: echo{}, ContainerID: "web"})
+		},
 	})
-	change := <-changes
-	fmt.Println(change.From, "->", change.To)
-	fmt.Println(change.Last.Output)
+	<-node.admitted
+	health, _ := monitor.Get("web", taskhealth.Live)
+	fmt.Println(health.Status)
+	fmt.Println(health.Log[0].Output)
 
 	stop()
 	fmt.Println(<-ended)
 	// Output:
-	// starting -> healthy
+	// healthy
 	// [/bin/check]
 	// <nil>
 }

@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"satld/healthcheck/probe"
+	"satld/healthcheck/taskhealth"
 )
 
 // workload returns a probe that passes until hang is set, and then runs into its timeout.
@@ -59,7 +60,7 @@ func TestBoundBesideHangingProbes(t *testing.T) {
 		setup := between(0, 15, time.Millisecond).Draw(r, "setup")
 		head, good := between(0, 8000, time.Millisecond).Draw(r, "head start"), between(0, 5000, time.Millisecond).Draw(r, "good")
 		service := rapid.SampledFrom([]string{"s0", "other"}).Draw(r, "service")
-		var first, verdict Status
+		var first, verdict taskhealth.Status
 		inBubble(t, func(_ *testing.T, b *bench) {
 			var always, broken atomic.Bool
 			always.Store(true)
@@ -100,7 +101,7 @@ func TestServiceThatCannotStartProbes(t *testing.T) {
 		if h := b.health("other"); h.Late(time.Now()) != 0 || h.Log[MaxLog-1].End.Sub(b.t0) != 10*sec {
 			t.Errorf("the other task's probes are late: %+v", h)
 		}
-		for id, h := range b.All() {
+		for id, h := range b.all() {
 			if late := h.Late(time.Now()); id != "other" && late != 9*sec {
 				t.Errorf("%s is late by %v", id, late)
 			}

@@ -28,7 +28,7 @@ type Flap struct {
 	Max      uint64        // MaxAttempts; 0 is no limit
 	Window   time.Duration // of the budget; 0 is the whole life of the spec
 	Failures []time.Time   // when known tasks of the slot failed, in any order
-	Dips     []time.Time   // Health.Dips
+	Dips     []time.Time   // Health.Run.Dips
 }
 
 // Warning returns a line of ASCII that warns of a slot which is about to use up

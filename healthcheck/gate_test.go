@@ -16,6 +16,7 @@ import (
 
 	"satld/healthcheck/internal/words"
 	"satld/healthcheck/probe"
+	"satld/healthcheck/taskhealth"
 )
 
 // every returns n times from first on, step apart.
@@ -147,15 +148,15 @@ func TestGateTimeout(t *testing.T) {
 		0: 10 * sec, 170 * sec: 10 * sec, 171 * sec: 9 * sec, 178500 * time.Millisecond: 1500 * time.Millisecond,
 		179 * sec: sec, 179900 * time.Millisecond: sec, 200 * sec: sec,
 	} {
-		if got := AttemptTimeout(Health{}, s, epoch, epoch.Add(at)); got != want {
+		if got := stateOf(Health{}, s, epoch).TimeoutAt(epoch.Add(at)); got != want {
 			t.Errorf("at %v: %v, want %v", at, got, want)
 		}
-		if got := AttemptTimeout(Health{EverHealthy: true}, s, epoch, epoch.Add(at)); got != 7*sec {
+		if got := stateOf(Health{EverHealthy: true}, s, epoch).TimeoutAt(epoch.Add(at)); got != 7*sec {
 			t.Errorf("after the gate: %v", got)
 		}
 	}
 	// A pass in the last second counts.
-	h := Fold(Health{}, s, epoch, Result{Start: epoch.Add(179 * sec), End: epoch.Add(180500 * time.Millisecond)})
+	h := judged(Health{}, s, epoch, Result{Start: epoch.Add(179 * sec), End: epoch.Add(180500 * time.Millisecond)})
 	if h.Status != Healthy || h.ReplaceReason != "" {
 		t.Errorf("%+v", h)
 	}
@@ -191,7 +192,7 @@ func TestGateLeavesTheRest(t *testing.T) {
 		if h := b.health("a"); len(a.asked) != 20 || !h.NextProbe.IsZero() || h.ReplaceReason == "" {
 			t.Errorf("asked %d times, %+v", len(a.asked), h)
 		}
-		h := Fold(b.health("a"), resolved(t, nil, "http=/health profile=gate"), b.t0, Result{Start: time.Now(), End: time.Now()})
+		h := judged(b.health("a"), resolved(t, nil, "http=/health profile=gate"), b.t0, Result{Start: time.Now(), End: time.Now()})
 		if h.Status != Unhealthy || h.ReplaceReason == "" {
 			t.Errorf("a pass after the gate: %+v", h)
 		}
@@ -203,21 +204,21 @@ func TestGateLeavesTheRest(t *testing.T) {
 func TestGateOfACommand(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bench) {
 		s := resolved(t, &container.HealthConfig{Test: []string{"CMD", "x"}}, "profile=gate")
-		var last Transition
+		var last Health
 		p := &fakeProbe{do: func(_ context.Context, n int) int { return map[bool]int{true: 7, false: 1}[n > 10] }}
-		b.Watch(Watch{ID: "a", Settings: s, Probe: p, Started: time.Now(), Changed: func(t Transition) { last = t }})
+		b.Watch(probedBy(Watch{ID: "a", Node: onVerdict(func(taskhealth.Action) { last = b.health("a") })}, s, p))
 		b.pass(181 * sec)
-		if last.To != Unhealthy || last.Last.ExitCode != 7 || p.count() != 59 {
+		if last.Status != Unhealthy || last.Log[MaxLog-1].ExitCode != 7 || p.count() != 59 {
 			t.Fatalf("%+v after %d probes", last, p.count())
 		}
-		text, err := json.Marshal(last.Health.Evidence)
+		text, err := json.Marshal(last.Evidence)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if want := `{"probe_sequence":[{"result":"exit 1","count":10},{"result":"exit 7","count":49}],"last":{"exit_code":7},"answered_by":"unknown","compute":null,"console":null,"ended_early":false}`; string(text) != want {
 			t.Errorf("record %s", text)
 		}
-		if detail := Detail(last.Health.Evidence); !strings.HasPrefix(detail, "The probe command fails with exit code 7") || !strings.HasSuffix(detail, "exit 1 x 10, exit 7 x 49.") {
+		if detail := Detail(last.Evidence); !strings.HasPrefix(detail, "The probe command fails with exit code 7") || !strings.HasSuffix(detail, "exit 1 x 10, exit 7 x 49.") {
 			t.Errorf("detail %q", detail)
 		}
 	})

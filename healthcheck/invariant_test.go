@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"satld/healthcheck/probe"
+	"satld/healthcheck/taskhealth"
 )
 
 // TestInvariant is case verdict-8: after random operations, a container that is
@@ -110,11 +111,11 @@ func TestVerdictBound(t *testing.T) {
 					return 0, nil
 				})})
 				var took time.Duration
-				w.Changed = func(tr Transition) {
-					if tr.To == Unhealthy {
+				w.Node = onVerdict(func(a taskhealth.Action) {
+					if a.Status == Unhealthy {
 						took = time.Since(dead)
 					}
-				}
+				})
 				b.Watch(w)
 				b.pass(dies + WorstCase(s, 0))
 				if err := b.Remove(t.Context(), id); err != nil {

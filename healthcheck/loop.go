@@ -71,8 +71,8 @@ func (m *Monitor) next() (at time.Time, ok bool) {
 // not a failure, and probes missed meanwhile are skipped.
 func (m *Monitor) startDue(now time.Time) {
 	for t, ok := m.scheduled.takeDue(now); ok; t, ok = m.scheduled.takeDue(now) {
-		if t.judged() {
-			t.of.shown.next = time.Time{}
+		if t.Judged() {
+			t.shown().next = time.Time{}
 		}
 		m.step(t.of, judge.Due{Track: t.Track}, now)
 	}
@@ -83,16 +83,16 @@ func (m *Monitor) startDue(now time.Time) {
 	}
 }
 
-// schedule carries out an action that is for the scheduler. skipped is set if an attempt cannot be made, because an
+// schedule carries out an order of the judge. skipped is set if an attempt cannot be made, because an
 // abandoned one has not ended yet.
-func (m *Monitor) schedule(t *track, a judge.Action, now time.Time) (skipped bool) {
-	c, running := t.of, m.attempts[t.key()]
+func (m *Monitor) schedule(t *track, o judge.Order, now time.Time) (skipped bool) {
+	running := m.attempts[t.key()]
 	var next, dueSince time.Time
 	switch {
-	case a.Do == judge.Wait:
-		t.due, next = a.At, a.At
-		m.scheduled.put(t, a.At)
-	case a.Do == judge.Abandon:
+	case o.Do == judge.Wait:
+		t.due, next = o.At, o.At
+		m.scheduled.put(t, o.At)
+	case o.Do == judge.Abandon:
 		m.scheduled.remove(t)
 		if t.lane != nil {
 			t.lane.remove(t)
@@ -108,8 +108,8 @@ func (m *Monitor) schedule(t *track, a judge.Action, now time.Time) (skipped boo
 		t.lane.add(t)
 		next, dueSince = t.due, t.due
 	}
-	if t.judged() {
-		c.shown.next, c.shown.dueSince = next, dueSince
+	if t.Judged() {
+		t.shown().next, t.shown().dueSince = next, dueSince
 	}
 	return false
 }

@@ -5,6 +5,8 @@ package healthcheck
 import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"satld/healthcheck/taskhealth"
 )
 
 // metrics counts what the monitor does.
@@ -44,7 +46,7 @@ func newMetrics(reg prometheus.Registerer, late func() float64) metrics {
 	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "satl_health_probes_late", Help: "Probes on this node that have been due for a second or more, and do not run yet.",
 	}, late)
-	for _, s := range []Status{Healthy, Unhealthy} {
+	for _, s := range []taskhealth.Status{Healthy, Unhealthy} {
 		m.verdicts.WithLabelValues(s.String()) // shown as 0 before the first
 	}
 	return m

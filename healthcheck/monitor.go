@@ -7,12 +7,13 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"satld/healthcheck/internal/judge"
-	"satld/internal/model/taskhealth"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/util/loop"
 )
 
@@ -32,16 +33,16 @@ type Options struct {
 // timer, starts the attempts and has their results judged. Each attempt has a
 // goroutine of its own. Readers never wait for the loop.
 //
-// The methods are safe for concurrent use, also before Run is called. A Changed
-// callback may call all but Remove and Pause, which wait for the loop.
+// The methods are safe for concurrent use, also before Run is called. A Watch.Node
+// may call all but Remove and Pause, which wait for the loop.
 type Monitor struct {
 	log     *slog.Logger
 	metrics metrics
 	probed  func(service string, r Result) // may be nil
+	adopted atomic.Uint64                  // how many adopted probes were watched; see adopt
 
 	mu       sync.RWMutex
 	registry map[string]*watched   // by container ID
-	adopted  uint64                // how many adopted ones were watched; see firstDue
 	commands []func(now time.Time) // for the loop, in order
 	running  bool                  // Run was called; before, nothing can be in flight
 
@@ -56,14 +57,11 @@ type Monitor struct {
 	workers       workers
 	execs, lights *lane
 	attempts      map[attemptKey]*attempt // in flight
-	tasks         map[taskhealth.Node]*task
 }
 
 // laneFor returns the lane for the next attempt of a track.
 func (m *Monitor) laneFor(t *track, now time.Time) *lane {
-	task := t.of.task
-	kind := task.watches[task.state.Attempt(t.Track, now).With].Settings.Kind
-	if kind == Exec && t.Purpose != judge.Look {
+	if t.of.runsCommand(t.of.state.Attempt(t.Track, now).With) {
 		return m.execs
 	}
 	return m.lights
@@ -81,36 +79,30 @@ func NewMonitor(o Options) *Monitor {
 		results:  make(chan ended, DefaultLightSlots), // the loop takes many in one turn on a processor
 		stopped:  make(chan struct{}),
 		attempts: make(map[attemptKey]*attempt),
-		tasks:    make(map[taskhealth.Node]*task),
 	}
 	m.workers = workers{resting: make(chan func()), stopped: m.stopped}
 	m.metrics = newMetrics(o.Registerer, m.countLate)
 	return m
 }
 
-// Watch starts to probe a container. From now on Get returns its health, which is
+// Watch starts to judge a container. From now on Get returns the health of its probes, which is
 // Starting. If the container is watched already, its results are dropped, and a
 // probe in flight is abandoned.
 func (m *Monitor) Watch(w Watch) {
-	if w.Node != nil && w.Role == taskhealth.Live {
-		reportFirstStanding(w)
-	}
+	c := newWatched(w, time.Now(), &m.adopted)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	c, old := newWatched(w, time.Now(), m.adopted), m.registry[w.ID]
-	if w.Adopted {
-		m.adopted++
-	}
+	old := m.registry[w.ID]
 	m.registry[w.ID] = c
 	m.enqueue(func(now time.Time) {
 		m.end(old, now)
-		m.begin(c, now)
+		m.follow(c, now)
 	})
 }
 
 // Remove stops probing a container and abandons a probe in flight. It returns
-// when nothing that the probe started still runs, or with ctx's error. Changed
-// is not called after that. Removing an unknown container is no error.
+// when nothing that the probe started still runs, or with ctx's error.
+// Removing an unknown container is no error.
 func (m *Monitor) Remove(ctx context.Context, id string) error {
 	inFlight := make(chan []<-chan struct{}, 1)
 	m.mu.Lock()
@@ -118,7 +110,7 @@ func (m *Monitor) Remove(ctx context.Context, id string) error {
 	delete(m.registry, id)
 	m.enqueue(func(now time.Time) {
 		m.end(c, now)
-		inFlight <- m.inFlight(id) // perhaps of an earlier Watch
+		inFlight <- m.inFlight(id, taskhealth.Roles) // perhaps of an earlier Watch
 	})
 	running := m.running
 	m.mu.Unlock()
@@ -135,8 +127,10 @@ func (m *Monitor) Remove(ctx context.Context, id string) error {
 func (m *Monitor) Pause(id string) {
 	inFlight := make(chan []<-chan struct{}, 1)
 	task, ok := m.update(id, func(c *watched, now time.Time) {
-		m.step(c, judge.Pause{Role: c.Role}, now)
-		inFlight <- m.inFlight(id)
+		for role := range c.probes {
+			m.step(c, judge.Pause{Role: taskhealth.Role(role)}, now)
+		}
+		inFlight <- m.inFlight(id, taskhealth.Probes)
 	})
 	if !ok {
 		return
@@ -150,36 +144,30 @@ func (m *Monitor) Pause(id string) {
 
 // Resume resumes probing after Pause. The next probe is due after the usual delay.
 func (m *Monitor) Resume(id string) {
-	m.update(id, func(c *watched, now time.Time) { m.step(c, judge.Resume{Role: c.Role}, now) })
+	m.update(id, func(c *watched, now time.Time) {
+		for role := range c.probes {
+			m.step(c, judge.Resume{Role: taskhealth.Role(role)}, now)
+		}
+	})
 }
 
 // Reconsider has a task judged again, because the facts of its Watch.Node have changed.
 func (m *Monitor) Reconsider(id string) {
-	m.update(id, func(c *watched, now time.Time) { m.step(c, judge.Reconsider{}, now) })
+	m.update(id, func(c *watched, now time.Time) {
+		m.follow(c, now)
+		m.step(c, judge.Reconsider{}, now)
+	})
 }
 
-// Get returns a container's current health. ok is false if it is not watched.
-func (m *Monitor) Get(id string) (h Health, ok bool) {
+// Get returns the current health by one probe of a container. ok is false if that is not watched.
+func (m *Monitor) Get(id string, role taskhealth.Role) (h Health, ok bool) {
 	m.mu.RLock()
 	c, ok := m.registry[id]
 	m.mu.RUnlock()
 	if !ok {
 		return Health{}, false
 	}
-	return c.read(), true
-}
-
-// All returns the health of every watched container, by its ID.
-func (m *Monitor) All() map[string]Health {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	all := make(map[string]Health, len(m.registry))
-	for id, c := range m.registry {
-		if c.Role != taskhealth.Checks {
-			all[id] = c.read()
-		}
-	}
-	return all
+	return c.read(role)
 }
 
 // countLate returns how many probes are late.
@@ -188,8 +176,10 @@ func (m *Monitor) countLate() (late float64) {
 	defer m.mu.RUnlock()
 	now := time.Now()
 	for _, c := range m.registry {
-		if c.read().Late(now) > 0 {
-			late++
+		for role := range taskhealth.Probes {
+			if h, _ := c.read(role); h.Late(now) > 0 {
+				late++
+			}
 		}
 	}
 	return late

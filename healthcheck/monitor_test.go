@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"satld/healthcheck/probe"
+	"satld/healthcheck/taskhealth"
 )
 
 // TestFirstProbe is case verdict-1: the first probe runs one StartInterval after the
@@ -70,7 +71,7 @@ func TestGrace(t *testing.T) {
 		})
 		b.watch("a", Settings{Interval: 5 * sec, StartInterval: sec, StartPeriod: 300 * sec, Retries: 3}, p)
 		b.pass(1500 * time.Millisecond)
-		if h := b.health("a"); h.FailingStreak != 0 || h.Status != Starting || len(h.Log) != 1 {
+		if h := b.health("a"); h.Failing.Count != 0 || h.Status != Starting || len(h.Log) != 1 {
 			t.Errorf("inside grace: %+v", h)
 		}
 		b.pass(30 * sec)
@@ -99,11 +100,11 @@ func TestTimeoutsCount(t *testing.T) {
 		b.pass(40 * sec)
 		b.heard("36.3s a: starting -> unhealthy")
 		h := b.health("a")
-		if h.FailingStreak != 3 || h.Log[2].ExitCode != -1 || h.Log[2].Output != "Health check exceeded timeout (2s)" {
+		if h.Failing.Count != 3 || h.Log[2].ExitCode != -1 || h.Log[2].Output != "Health check exceeded timeout (2s)" {
 			t.Errorf("%+v", h)
 		}
 		b.pass(20 * sec) // an unhealthy one goes on being probed
-		if h := b.health("a"); h.FailingStreak < 4 {
+		if h := b.health("a"); h.Failing.Count < 4 {
 			t.Errorf("not probed any more: %+v", h)
 		}
 		for _, want := range []string{"task_id=task-a", "level=WARN", "to=unhealthy", "failing_streak=3", "exceeded timeout"} {
@@ -144,7 +145,7 @@ func TestWatchAgain(t *testing.T) {
 					if err := b.Remove(ctx, "a"); !errors.Is(err, context.DeadlineExceeded) {
 						t.Errorf("removed before its probe ended: %v", err)
 					}
-					if _, ok := b.Get("a"); ok {
+					if _, ok := b.Get("a", taskhealth.Live); ok {
 						t.Error("still there")
 					}
 				}
@@ -155,7 +156,7 @@ func TestWatchAgain(t *testing.T) {
 					return 1
 				})
 				b.watch("a", Settings{Interval: sec, Retries: 9}, again)
-				if h := b.health("a"); h.Status != Starting || h.FailingStreak != 0 || len(h.Log) != 0 {
+				if h := b.health("a"); h.Status != Starting || h.Failing.Count != 0 || len(h.Log) != 0 {
 					t.Errorf("watched again: %+v", h)
 				}
 				b.pass(10 * sec)
@@ -177,7 +178,7 @@ func TestAdopted(t *testing.T) {
 			w := b.of(id, s, p)
 			w.Adopted, w.Started = true, started
 			b.Watch(w)
-			if h := b.health(id); h.Status != Starting || h.FailingStreak != 0 || h.NextProbe.Sub(b.t0) > 25*sec || h.NextProbe.Sub(b.t0) <= 20*sec {
+			if h := b.health(id); h.Status != Starting || h.Failing.Count != 0 || h.NextProbe.Sub(b.t0) > 25*sec || h.NextProbe.Sub(b.t0) <= 20*sec {
 				t.Errorf("%s at once: %+v", id, h)
 			}
 		}
@@ -250,7 +251,7 @@ func TestPause(t *testing.T) {
 		}
 		b.pass(10 * sec)
 		h := b.health("a")
-		if p.count() != 4 || h.Status != before.Status || h.FailingStreak != before.FailingStreak || len(h.Log) != 3 || !h.NextProbe.IsZero() {
+		if p.count() != 4 || h.Status != before.Status || h.Failing.Count != before.Failing.Count || len(h.Log) != 3 || !h.NextProbe.IsZero() {
 			t.Errorf("paused: %d probes, %+v", p.count(), h)
 		}
 		b.Pause("a") // twice is once
@@ -278,9 +279,8 @@ func TestEnd(t *testing.T) {
 		done := make(chan error)
 		go func() { done <- m.Run(ctx) }()
 		p := hangs()
-		w := Watch{ID: "a", Probe: p, Settings: Settings{Interval: sec, StartInterval: sec, Timeout: time.Minute, Retries: 1},
-			Changed: func(tr Transition) { t.Errorf("told of %v", tr.To) }}
-		m.Watch(w)
+		w := Watch{ID: "a", Node: onVerdict(func(a taskhealth.Action) { t.Errorf("told of %v", a.Status) })}
+		m.Watch(probedBy(w, Settings{Interval: sec, StartInterval: sec, Timeout: time.Minute, Retries: 1}, p))
 		time.Sleep(1500 * time.Millisecond)
 		stop()
 		if err := <-done; err != nil || p.live() != 0 {
@@ -293,8 +293,8 @@ func TestEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMonitor(Options{})
 		end := make(chan struct{})
-		m.Watch(Watch{ID: "a", Probe: &fakeProbe{do: func(context.Context, int) int { <-end; return 0 }},
-			Settings: Settings{Interval: sec, StartInterval: sec, Timeout: time.Minute, Retries: 1}})
+		p := &fakeProbe{do: func(context.Context, int) int { <-end; return 0 }}
+		m.Watch(probedBy(Watch{ID: "a"}, Settings{Interval: sec, StartInterval: sec, Timeout: time.Minute, Retries: 1}, p))
 		ctx, cancel := context.WithTimeout(t.Context(), 2*sec)
 		defer cancel()
 		if err := m.Run(ctx); err == nil {
@@ -315,8 +315,8 @@ func TestBeforeRun(t *testing.T) {
 		probes := map[string]*fakeProbe{}
 		for _, id := range []string{"kept", "paused", "removed"} {
 			probes[id] = always(0)
-			m.Watch(Watch{ID: id, Settings: s, Probe: probes[id]})
-			if h, ok := m.Get(id); !ok || h.Status != Starting || h.NextProbe.IsZero() {
+			m.Watch(probedBy(Watch{ID: id}, s, probes[id]))
+			if h, ok := m.Get(id, taskhealth.Live); !ok || h.Status != Starting || h.NextProbe.IsZero() {
 				t.Errorf("%s: %+v %v", id, h, ok)
 			}
 		}
@@ -342,8 +342,8 @@ func TestProbed(t *testing.T) {
 		var got []string
 		m := NewMonitor(Options{Probed: func(service string, r Result) { got = append(got, fmt.Sprint(service, " ", r.ExitCode)) }})
 		s := Settings{Argv: []string{"true"}, Interval: 5 * sec, StartInterval: 5 * sec, Timeout: sec, Retries: 9}
-		m.Watch(Watch{ID: "task", Service: "web", Settings: s, Probe: answers(func(n int) int { return n - 1 })})
-		m.Watch(Watch{ID: "container", Settings: s, Probe: always(1)})
+		m.Watch(probedBy(Watch{ID: "task", Service: "web"}, s, answers(func(n int) int { return n - 1 })))
+		m.Watch(probedBy(Watch{ID: "container"}, s, always(1)))
 		ctx, cancel := context.WithTimeout(t.Context(), 12*sec)
 		defer cancel()
 		if err := m.Run(ctx); err != nil || !slices.Equal(got, []string{"web 0", "web 1"}) {

@@ -100,7 +100,7 @@ func (s Settings) firstProbe() time.Duration {
 	if s.First == AtOnce {
 		return 0
 	}
-	return NextDelay(Health{}, s)
+	return s.firstDelay()
 }
 
 // text describes what the probe does.

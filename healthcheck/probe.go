@@ -2,7 +2,12 @@
 
 package healthcheck
 
-import "satld/healthcheck/probe"
+import (
+	"strings"
+
+	"satld/healthcheck/probe"
+	"satld/internal/model/advisory"
+)
 
 // NewProbe returns the probe that the settings ask for.
 func NewProbe(s Settings, t probe.Target) probe.Probe {
@@ -18,4 +23,16 @@ func NewProbe(s Settings, t probe.Target) probe.Probe {
 	default:
 		return &probe.Exec{Runner: t.Runner, ContainerID: t.ContainerID, Argv: s.Argv}
 	}
+}
+
+// labelSettings returns the probe for the health label of an image. Its URL may need a login, or be gone.
+func labelSettings(c advisory.Check) Settings {
+	if c.Command != "" {
+		return Settings{Kind: Exec, Argv: strings.Fields(c.Command)}
+	}
+	s := Settings{Kind: HTTP, Port: c.Port, Path: c.Path, Pass: probe.Codes{{Low: 200, High: 499}}}
+	if c.Scheme == "https" {
+		s.Kind, s.TLS = HTTPS, &probe.TLS{}
+	}
+	return s
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"satld/healthcheck/taskhealth"
+
 	"github.com/docker/docker/api/types/container"
 )
 
@@ -37,7 +39,7 @@ func TestExampleTimeline(t *testing.T) {
 				}}
 				n := b.run(nil, "http=/health profile=automatic", a)
 				b.pass(29 * sec)
-				if h := b.health("a"); h.Status != Starting || h.FailingStreak != 0 || h.Withdrawn || !slices.Equal(h.Evidence.ProbeSequence, []Run{{"refused", 2}}) {
+				if h := b.health("a"); h.Status != Starting || h.Failing.Count != 0 || h.Withdrawn || !slices.Equal(h.Evidence.ProbeSequence, []Run{{"refused", 2}}) {
 					t.Errorf("while starting: %+v", h)
 				}
 				b.pass(sec)
@@ -93,8 +95,8 @@ func TestThresholdsTable(t *testing.T) {
 					if covered := time.Duration(row.restart) * row.interval; covered != 5*time.Minute {
 						t.Errorf("%d checks cover %v", row.restart, covered)
 					}
-					if n.last.FailingStreak != row.restart || n.last.FailingSince.Sub(b.t0) != 10*sec+row.interval {
-						t.Errorf("streak %d since %v", n.last.FailingStreak, n.last.FailingSince.Sub(b.t0))
+					if n.last.Failing.Count != row.restart || n.last.Failing.Since.Sub(b.t0) != 10*sec+row.interval {
+						t.Errorf("streak %d since %v", n.last.Failing.Count, n.last.Failing.Since.Sub(b.t0))
 					}
 				})
 			})
@@ -151,7 +153,7 @@ func TestStartLimit(t *testing.T) {
 				}}
 				n := b.run(timeoutOf(c.timeout), "http=/health "+c.labels, a)
 				b.pass(59 * sec)
-				if h := b.health("a"); h.FailingStreak != 0 || h.Withdrawn || h.Status != Starting {
+				if h := b.health("a"); h.Failing.Count != 0 || h.Withdrawn || h.Status != Starting {
 					t.Errorf("while starting: %+v", h)
 				}
 				b.pass(16 * time.Minute)
@@ -170,19 +172,19 @@ func TestStartLimitIsKept(t *testing.T) {
 	fail := func(at time.Duration, output string) Result {
 		return Result{Start: epoch.Add(at), End: epoch.Add(at + 5*sec), ExitCode: 1, Outcome: "refused", Output: output}
 	}
-	h := Fold(Health{}, s, epoch, fail(10*sec, "first"))
-	if h = Fold(h, s, epoch, fail(604*sec, "before")); h.ReplaceReason != "" {
+	h := judged(Health{}, s, epoch, fail(10*sec, "first"))
+	if h = judged(h, s, epoch, fail(604*sec, "before")); h.ReplaceReason != "" {
 		t.Fatalf("replaced before its limit: %q", h.ReplaceReason)
 	}
-	h = Fold(h, s, epoch, fail(605*sec, "at"))
+	h = judged(h, s, epoch, fail(605*sec, "at"))
 	why := h.ReplaceReason
 	if h.Status != Unhealthy || !strings.HasSuffix(why, "within 10m0s of the first one, last at") {
 		t.Fatalf("%v, replaced for %q", h.Status, why)
 	}
-	if h = Fold(h, s, epoch, fail(620*sec, "after")); h.ReplaceReason != why {
+	if h = judged(h, s, epoch, fail(620*sec, "after")); h.ReplaceReason != why {
 		t.Errorf("replaced again for %q", h.ReplaceReason)
 	}
-	if h = Fold(h, s, epoch, Result{Start: epoch.Add(630 * sec), End: epoch.Add(630 * sec)}); h.Status != Healthy || h.ReplaceReason != "" || h.Withdrawn {
+	if h = judged(h, s, epoch, Result{Start: epoch.Add(630 * sec), End: epoch.Add(630 * sec)}); h.Status != Healthy || h.ReplaceReason != "" || h.Withdrawn {
 		t.Errorf("after a pass: %+v", h)
 	}
 }
@@ -199,8 +201,8 @@ func TestNoControlWithoutAGate(t *testing.T) {
 		}
 	})
 	s := resolved(t, timeoutOf(10*sec), "http=/ profile=gate")
-	if got := NextDelay(Fold(Health{}, s, epoch, Result{Start: epoch, End: epoch.Add(10 * sec), ExitCode: -1}), s); got != 0 {
-		t.Errorf("after ten seconds without an answer the next one waits %v", got)
+	if got := judged(Health{}, s, epoch, Result{Start: epoch, End: epoch.Add(10 * sec), ExitCode: -1}); got.Delay() != 0 {
+		t.Errorf("after ten seconds without an answer the next one waits %v", got.Delay())
 	}
 }
 
@@ -276,48 +278,49 @@ func TestActions(t *testing.T) {
 // TestAdoptedByThresholds checks that an adopted task which has passed before is judged
 // by its streak at once, and that another keeps the rest of its limit on the start.
 func TestAdoptedByThresholds(t *testing.T) {
+	proved, pending := taskhealth.Verdict{}, taskhealth.Verdict{Pending: true}
 	for _, c := range []struct {
 		name   string
 		labels string
 		age    time.Duration
-		w      Watch
+		known  taskhealth.Verdict
 		answer func(at time.Duration) int
 		want   []string
 	}{
-		{"proved and dead", "profile=automatic", time.Hour, Watch{Proved: true},
+		{"proved and dead", "profile=automatic", time.Hour, proved,
 			func(time.Duration) int { return refused }, []string{"50s unhealthy withdrawn", "5m0s unhealthy withdrawn replaced"}},
-		{"proved and well", "profile=automatic", time.Hour, Watch{Proved: true},
+		{"proved and well", "profile=automatic", time.Hour, proved,
 			func(time.Duration) int { return 200 }, []string{"10s healthy"}},
-		{"out of traffic, and back with one pass", "profile=automatic", time.Hour, Watch{Proved: true, Withdrawn: true},
+		{"out of traffic, and back with one pass", "profile=automatic", time.Hour, taskhealth.Verdict{Reason: "unhealthy"},
 			func(at time.Duration) int { return map[bool]int{true: 200, false: 503}[at >= 30*sec] }, []string{"30s healthy"}},
-		{"starting", "profile=automatic", 4 * time.Minute, Watch{},
+		{"starting", "profile=automatic", 4 * time.Minute, pending,
 			func(time.Duration) int { return refused }, []string{"6m10s unhealthy withdrawn replaced"}},
-		{"proved and dead inside its StartPeriod, which protects it no more", "start-period", time.Minute, Watch{Proved: true},
+		{"proved and dead inside its StartPeriod, which protects it no more", "start-period", time.Minute, proved,
 			func(time.Duration) int { return refused }, []string{"15s unhealthy withdrawn replaced"}},
-		{"starting inside its StartPeriod, of which it keeps the rest", "start-period", time.Minute, Watch{},
+		{"starting inside its StartPeriod, of which it keeps the rest", "start-period", time.Minute, pending,
 			func(time.Duration) int { return refused }, []string{"4m10s unhealthy withdrawn replaced"}},
-		{"proved before a first check that its clock now says is to come", "profile=manual first=300", 0, Watch{Proved: true},
+		{"proved before a first check that its clock now says is to come", "profile=manual first=300", 0, proved,
 			func(time.Duration) int { return refused }, []string{"50s unhealthy withdrawn"}},
-		{"its limit passed while no daemon looked", "profile=automatic", time.Hour, Watch{},
+		{"its limit passed while no daemon looked", "profile=automatic", time.Hour, pending,
 			func(time.Duration) int { return 200 }, []string{"10s healthy"}},
-		{"the same, and it fails", "profile=automatic", time.Hour, Watch{},
+		{"the same, and it fails", "profile=automatic", time.Hour, pending,
 			func(time.Duration) int { return 503 }, []string{"10s unhealthy withdrawn replaced"}},
-		{"not yet to be asked", "profile=manual first=300", time.Minute, Watch{},
+		{"not yet to be asked", "profile=manual first=300", time.Minute, pending,
 			func(time.Duration) int { return 200 }, []string{"4m0s healthy"}},
-		{"in a gate", "profile=gate", time.Minute, Watch{},
+		{"in a gate", "profile=gate", time.Minute, pending,
 			func(time.Duration) int { return 503 }, []string{"2m0s unhealthy withdrawn replaced"}},
-		{"past its gate", "profile=gate", time.Hour, Watch{Proved: true},
+		{"past its gate", "profile=gate", time.Hour, proved,
 			func(time.Duration) int { return 302 }, []string{"3s healthy"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, b *bench) {
-				w, hc, labels := c.w, (*container.HealthConfig)(nil), c.labels
+				hc, labels := (*container.HealthConfig)(nil), c.labels
 				if labels == "start-period" {
 					hc, labels = &container.HealthConfig{StartPeriod: 5 * time.Minute}, ""
 				}
-				w.Settings, w.Adopted, w.Started = resolved(t, hc, "http=/ pass=200-399 "+labels), true, time.Now().Add(-c.age)
-				n := b.runAs(w, &app{answer: c.answer})
-				if h := b.health("a"); h.Withdrawn != w.Withdrawn || h.Status != Starting {
+				w := Watch{Adopted: true, Started: time.Now().Add(-c.age), Recorded: taskhealth.Findings{Live: c.known}}
+				n := b.runAs(w, resolved(t, hc, "http=/ pass=200-399 "+labels), &app{answer: c.answer})
+				if h := b.health("a"); h.Withdrawn != (c.known.Reason != "") || h.Status != Starting {
 					t.Errorf("at once: %+v", h)
 				}
 				b.pass(8 * time.Minute)

@@ -73,7 +73,7 @@ func TestReturnAfter(t *testing.T) {
 		if result == 'f' {
 			r.ExitCode = 1
 		}
-		h = Fold(h, s, time.Time{}, r)
+		h = judged(h, s, time.Time{}, r)
 		got += map[bool]string{false: "s", true: "w"}[h.Withdrawn]
 	}
 	if want := "sssswwwwwwss"; got != want {

@@ -164,10 +164,8 @@ func (r failsWith) Attempt(context.Context, time.Duration) Result {
 func TestGuessesArriveLater(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bench) {
 		corrected := withData(t, "curl localhost", dataGuesses)
-		b.Watch(Watch{
-			ID: "a", Adopted: true, Proved: true, Probe: failsWith(printed(22, curl500)),
-			Settings: withData(t, "curl localhost", guess.Set{}), Current: func() Settings { return corrected },
-		})
+		w := Watch{ID: "a", Adopted: true, Current: func() Settings { return corrected }}
+		b.Watch(probedBy(w, withData(t, "curl localhost", guess.Set{}), failsWith(printed(22, curl500))))
 		if b.pass(10 * sec); b.health("a").ReplaceReason == "" {
 			t.Error("a dead site keeps the minutes for data")
 		}

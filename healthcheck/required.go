@@ -23,17 +23,7 @@ const (
 	nodeLoss = 15 * time.Second
 )
 
-// Requirements are what a node knows about the services that a task requires. The zero value is that of a task
-// that requires none.
-type Requirements struct {
-	// ExcusedUntil is RequiredGrace after the last moment at which one of them had no serving task.
-	ExcusedUntil time.Time
-	// Patience is how long the task must have failed before it is replaced, because one of them may hang
-	// unnoticed until then.
-	Patience time.Duration
-}
-
-// Patience returns Requirements.Patience for a task with the liveness probe s. detection is the longest
+// Patience returns taskhealth.Requirements.Patience for a task with the liveness probe s. detection is the longest
 // Policy.Detection of the required services. If another task of its own service serves, it is enough to
 // wait until that would have been withdrawn too; lag is how long the news of that takes.
 func Patience(s Settings, detection time.Duration, siblingServes bool, lag time.Duration) time.Duration {

@@ -218,3 +218,22 @@ func validate(hc *container.HealthConfig) error {
 func ascii(d time.Duration) string {
 	return strings.Replace(d.String(), "\u00b5s", "us", 1)
 }
+
+// rules returns the settings that decide a verdict.
+func (s Settings) rules() judge.Rules {
+	return judge.Rules{
+		Spec: judge.Spec{
+			Interval: s.Interval, Timeout: s.Timeout, Retries: s.Retries, StartPeriod: s.StartPeriod, StartInterval: s.StartInterval,
+		},
+		Profile: judge.Profile{
+			First: s.First, FixedRate: s.FixedRate, StartByPeriod: s.StartByPeriod, StartLimit: s.StartLimit, Gate: s.Profile == Gate,
+			ReplaceAfter: s.ReplaceAfter, ReturnAfter: s.ReturnAfter, KeepsRunning: s.Action != Replace, KeepsTraffic: s.Action == None,
+			Readiness: s.Readiness, Connects: s.Kind.Connects(),
+			FixedStart: s.ownStartInterval || s.First != 0 || s.Profile != Docker,
+		},
+		Preset: judge.Preset{Guesses: s.guesses, Docker: s.docker},
+	}
+}
+
+// firstDelay returns the wait from the start of the main process to the first probe.
+func (s Settings) firstDelay() time.Duration { return (&judge.Probe{Rules: s.rules()}).Delay() }

@@ -85,7 +85,7 @@ func TestSlots(t *testing.T) {
 		if !slices.IsSorted(order) || len(order) != 100 {
 			t.Errorf("order %v", order)
 		}
-		for id, h := range b.All() {
+		for id, h := range b.all() {
 			// 13 rounds of 1 s for all: about one probe each, none queued twice.
 			if h.Status != Healthy || len(h.Log) > 2 {
 				t.Errorf("%s: %v, %d probes", id, h.Status, len(h.Log))
@@ -106,7 +106,7 @@ func TestLanes(t *testing.T) {
 			if got := now.times(b.t0); !slices.Equal(got, []float64{2, 4, 6}) || later.count() != 0 {
 				t.Errorf("%v is probed at %v, the other %d times", soon, got, later.count())
 			}
-			if all := b.All(); len(all) != 2 || all["now"].Status != Healthy || all["later"].Status != Starting {
+			if all := b.all(); len(all) != 2 || all["now"].Status != Healthy || all["later"].Status != Starting {
 				t.Errorf("all: %+v", all)
 			}
 		})
@@ -151,7 +151,7 @@ func TestStuck(t *testing.T) {
 			t.Errorf("the other was probed %d times", other.count())
 		}
 		h := b.health("s0")
-		if h.Status != Unhealthy || h.FailingStreak != 2 || !strings.Contains(h.Log[1].Output, "cannot be killed") || h.Log[0].End.Sub(b.t0) != 48*sec {
+		if h.Status != Unhealthy || h.Failing.Count != 2 || !strings.Contains(h.Log[1].Output, "cannot be killed") || h.Log[0].End.Sub(b.t0) != 48*sec {
 			t.Errorf("%+v", h)
 		}
 		// Remove waits for a stuck probe only as long as its context lasts.

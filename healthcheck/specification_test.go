@@ -21,6 +21,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/host/platform"
 )
 
@@ -268,7 +269,7 @@ func verdicts(hc check, script string) observation {
 	return func(t *testing.T) string {
 		var texts []string
 		for _, m := range play(t, hc, script, healthcheck.Watch{})[1:] {
-			texts = append(texts, fmt.Sprintf("%v %v/%d", m.at, m.Status, m.FailingStreak))
+			texts = append(texts, fmt.Sprintf("%v %v/%d", m.at, m.Status, m.Failing.Count))
 		}
 		return strings.Join(texts, ", ")
 	}
@@ -308,8 +309,8 @@ func fate(hc check, script string) observation {
 }
 
 func adopted(t *testing.T) string {
-	m := play(t, check{}, "+", healthcheck.Watch{Adopted: true, Proved: true})
-	return fmt.Sprintf("%v/%d with %d results, then %v/%d", m[0].Status, m[0].FailingStreak, len(m[0].Log), m[1].Status, m[1].FailingStreak)
+	m := play(t, check{}, "+", healthcheck.Watch{Adopted: true})
+	return fmt.Sprintf("%v/%d with %d results, then %v/%d", m[0].Status, m[0].Failing.Count, len(m[0].Log), m[1].Status, m[1].Failing.Count)
 }
 
 // A moment is a task's health at some time after its start.
@@ -323,14 +324,16 @@ func play(t *testing.T, hc check, script string, w healthcheck.Watch) (moments [
 	synctest.Test(t, func(t *testing.T) {
 		monitor := healthcheck.NewMonitor(healthcheck.Options{Logger: slog.New(slog.DiscardHandler)})
 		go func() { _ = monitor.Run(t.Context()) }()
-		w.ID, w.Started, w.Settings = "web", time.Now(), policy(t, withCommand(hc)).Settings
-		w.Probe = healthcheck.NewProbe(w.Settings, probe.Target{Runner: scripted{strings.NewReader(script)}, ContainerID: w.ID})
+		w.ID, w.Started, w.Policy, w.Node = "web", time.Now(), policy(t, withCommand(hc)), admissions{}
+		w.NewProbe = func(s healthcheck.Settings) probe.Probe {
+			return healthcheck.NewProbe(s, probe.Target{Runner: scripted{strings.NewReader(script)}, ContainerID: w.ID})
+		}
 		monitor.Watch(w)
-		h, _ := monitor.Get(w.ID)
+		h, _ := monitor.Get(w.ID, taskhealth.Live)
 		moments = []moment{{Health: h}}
 		for seen := w.Started.Add(-sec); len(moments) <= len(script); time.Sleep(sec) {
 			synctest.Wait()
-			if h, _ = monitor.Get(w.ID); len(h.Log) > 0 && h.Log[len(h.Log)-1].End.After(seen) {
+			if h, _ = monitor.Get(w.ID, taskhealth.Live); len(h.Log) > 0 && h.Log[len(h.Log)-1].End.After(seen) {
 				seen = h.Log[len(h.Log)-1].End
 				moments = append(moments, moment{h, seen.Sub(w.Started)})
 			}

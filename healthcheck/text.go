@@ -21,7 +21,7 @@ func (h Health) String() string {
 // "starting (health: 1/3 probes failed)".
 func (h Health) Progress(retries int) string {
 	switch {
-	case h.Evidence.Readiness && h.starting() && h.Evidence.Failing():
+	case h.Evidence.Readiness && h.InStart() && h.Evidence.Failing():
 		return fmt.Sprintf("starting (not ready yet, last %s)", h.Evidence.ProbeSequence[len(h.Evidence.ProbeSequence)-1].Result)
 	case h.Status != Starting:
 		return h.Status.String()
@@ -29,30 +29,10 @@ func (h Health) Progress(retries int) string {
 		return "starting (health: not probed yet)"
 	case h.Excused:
 		return "starting (health: failures not counted, a required service is or was down)"
-	case !h.StartBound.IsZero():
+	case !h.Start.Bound.IsZero():
 		return fmt.Sprintf("starting (health: not passed yet, last %s)", h.Evidence.ProbeSequence[len(h.Evidence.ProbeSequence)-1].Result)
-	case h.FailingStreak == 0:
+	case h.Failing.Count == 0:
 		return "starting (health: failures not counted, inside the start period)"
 	}
-	return fmt.Sprintf("starting (health: %s probes failed)", words.Tally(h.FailingStreak, retries))
-}
-
-// Reason explains on one line of ASCII why the container is unhealthy, for
-// Status.Err:
-//
-//	unhealthy: 3/3 probes failed, last exit code 1: connection refused
-//
-// It is Health.ReplaceReason if that is set.
-func (t Transition) Reason() string {
-	if t.Health.ReplaceReason != "" {
-		return t.Health.ReplaceReason
-	}
-	if t.Streak == 0 && t.Health.starting() { // its waiver was revoked
-		return fmt.Sprintf("%v: no probe has passed, %s", t.To, words.LastProbe(t.Last))
-	}
-	probes := "probes"
-	if t.Readiness {
-		probes = "readiness probes"
-	}
-	return fmt.Sprintf("%v: %s %s failed, %s", t.To, words.Tally(t.Streak, t.Retries), probes, words.LastProbe(t.Last))
+	return fmt.Sprintf("starting (health: %s probes failed)", words.Tally(h.Failing.Count, retries))
 }

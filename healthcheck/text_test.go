@@ -5,6 +5,8 @@ package healthcheck
 import (
 	"strings"
 	"testing"
+
+	"satld/healthcheck/internal/judge"
 )
 
 func TestHealthText(t *testing.T) {
@@ -14,7 +16,7 @@ func TestHealthText(t *testing.T) {
 	}{
 		{Health{}, "health: starting", "starting (health: not probed yet)"},
 		{Health{Log: make([]Result, 1)}, "health: starting", "starting (health: failures not counted, inside the start period)"},
-		{Health{Log: make([]Result, 1), FailingStreak: 1}, "health: starting", "starting (health: 1/3 probes failed)"},
+		{Health{Log: make([]Result, 1), Failing: judge.Streak{Count: 1}}, "health: starting", "starting (health: 1/3 probes failed)"},
 		{Health{Status: Healthy}, "healthy", "healthy"},
 		{Health{Status: Unhealthy}, "unhealthy", "unhealthy"},
 	} {
@@ -34,8 +36,11 @@ func TestReason(t *testing.T) {
 		{"gr\u00fc\u00df\u4e16", ": gr???"},
 		{strings.Repeat("x", 300), ": " + strings.Repeat("x", 200)},
 	} {
-		got := Transition{To: Unhealthy, Streak: 3, Retries: 3, Last: Result{ExitCode: 1, Output: c.output}}.Reason()
-		if want := "unhealthy: 3/3 probes failed, last exit code 1" + c.tail; got != want {
+		var h Health
+		for range 3 {
+			h = judged(h, Settings{Retries: 3, Action: Unroute}, epoch, Result{Start: epoch, ExitCode: 1, Output: c.output})
+		}
+		if got, want := h.Reason(), "unhealthy: 3/3 probes failed, last exit code 1"+c.tail; got != want {
 			t.Errorf("output %q:\n got %s\nwant %s", c.output, got, want)
 		}
 	}

@@ -39,8 +39,8 @@ func TestImageProbeIsWaived(t *testing.T) {
 func TestWaiverEndsWhenAnotherTaskPasses(t *testing.T) {
 	guesses, r := dataGuesses, printed(7, "")
 	guesses.Probe, r.Start, r.End = facts.ProbeProved, time.Unix(100, 0), time.Unix(100, 0)
-	h := Fold(Health{Waived: true}, withData(t, "curl localhost", guesses), time.Unix(0, 0), r)
-	if h.Waived || !h.Withdrawn || h.ReplaceReason != "" || h.StartBound.IsZero() {
+	h := judged(Health{Waived: true}, withData(t, "curl localhost", guesses), time.Unix(0, 0), r)
+	if h.Waived || !h.Withdrawn || h.ReplaceReason != "" || h.Start.Bound.IsZero() {
 		t.Errorf("it is not withdrawn for the rest of its start: %+v", h)
 	}
 }

@@ -6,41 +6,36 @@ import (
 	"cmp"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"satld/healthcheck/internal/eject"
 	"satld/healthcheck/internal/judge"
-	"satld/internal/model/taskhealth"
+	"satld/healthcheck/probe"
+	"satld/healthcheck/taskhealth"
 )
-
-// task is the watches that are judged together. Only the loop uses it.
-type task struct {
-	state   judge.Task
-	watches [taskhealth.Checks + 1]*watched // by their roles
-}
 
 // watched is a Watch of the Monitor. If Watch is called again for the same ID, it makes a new watched, so that
 // a late result of the old one changes nothing. Only the loop uses the fields, except for published.
 type watched struct {
 	Watch
-	task       *task // nil until the loop has seen it
-	tracks     [judge.Purposes]track
-	warnedFlap time.Time // when the last warning of flapping was logged
-	shown      shown
+	state  judge.Task
+	probes []watchedProbe // by their roles
+	begun  [taskhealth.Roles]bool
+	tracks [taskhealth.Roles][judge.Purposes]track
 
-	mu        sync.Mutex
-	published shown // what readers see
+	mu sync.Mutex // guards what the probes have published
 }
 
-// shown is what a Health is made of.
-type shown struct {
-	probe          judge.Probe
+// watchedProbe is a probe that leads to a verdict, with what its Health has beside the judge's state.
+type watchedProbe struct {
+	Settings
+	probe          probe.Probe
 	evidence       Evidence
 	next, dueSince time.Time
-}
+	warnedFlap     time.Time // when the last warning of flapping was logged
 
-func (s *shown) health() Health {
-	return Health{NextProbe: s.next, DueSince: s.dueSince, Evidence: s.evidence}.with(s.probe)
+	published Health // what readers see
 }
 
 // track is the timer of a judge.Track, and its place in a lane.
@@ -52,54 +47,104 @@ type track struct {
 	place       // in Monitor.scheduled
 }
 
-// judged reports whether all its results count toward a verdict. Only such attempts show in the health's schedule.
-func (t *track) judged() bool { return t.Purpose == judge.Regular && t.Role != taskhealth.Checks }
+// shown returns the probe in whose schedule the attempts of a Judged track show.
+func (t *track) shown() *watchedProbe { return &t.of.probes[t.Role] }
 
-// newWatched returns a watch without results. nth counts the adopted ones.
-func newWatched(w Watch, now time.Time, nth uint64) *watched {
+// newWatched returns a watch without results. adopted counts the adopted probes.
+func newWatched(w Watch, now time.Time, adopted *atomic.Uint64) *watched {
 	w.Started, w.Service = monotonicStart(w.Started, now), cmp.Or(w.Service, w.ID)
-	c := &watched{Watch: w}
-	for purpose := range judge.Purposes {
-		c.tracks[purpose] = track{Track: judge.Track{Role: w.Role, Purpose: purpose}, of: c}
-	}
-	p, first := judge.Probe{Rules: w.Settings.rules(), Started: w.Started, Log: []Result{}}, firstDue(w, now, nth)
-	if w.Adopted {
-		probed := w.Started.Add(p.Delay())
-		p.Start.Proved, p.Withdrawn, p.Waived, p.Run.FastestPass = w.Proved, w.Withdrawn, w.Waived, w.FastestPass
-		if !w.Proved && probed.Before(first) {
-			p.Start.FirstProbe = probed // by the earlier daemon: a restart does not extend the limit on the start
+	c := &watched{Watch: w, state: judge.NewTask(w.Setup, w.Recorded, w.Condemned)}
+	for role := range taskhealth.Roles {
+		for purpose := range judge.Purposes {
+			c.tracks[role][purpose] = track{Role: role, Purpose: purpose, of: c}
 		}
 	}
-	c.shown = shown{probe: p, evidence: NoEvidence(), next: first}
-	c.shown.evidence.Readiness = w.Settings.Readiness
+	for i, s := range w.Policy.All() {
+		p := judge.Probe{Rules: s.rules(), Started: w.Started, Log: []Result{}}
+		first := w.Started.Add(p.Delay())
+		if w.Adopted {
+			first = adopt(&p, taskhealth.Role(i), w.Recorded.Verdicts, now, adopted.Add(1)-1)
+		}
+		evidence := NoEvidence()
+		evidence.Readiness = s.Readiness
+		c.state.Probes[i].Probe = p
+		c.probes = append(c.probes, watchedProbe{Settings: s, probe: w.NewProbe(s), evidence: evidence, next: first})
+	}
 	c.publish()
 	return c
+}
+
+// adopt gives a probe what an earlier daemon knew, and returns when it is first due.
+//
+// Adopted containers would all be due at once, so they are spread over the next StartInterval: the nth one gets the
+// nth point of a sequence. One whose Settings.First is not over yet keeps its time.
+func adopt(p *judge.Probe, role taskhealth.Role, recorded taskhealth.Verdicts, now time.Time, nth uint64) (due time.Time) {
+	first, v := p.Started.Add(p.Delay()), recorded.Of(role)
+	proved := !v.Pending && !v.Waived && !p.Rules.KeepsTraffic
+	p.Start.Proved, p.Withdrawn, p.Waived = proved, v.Reason != "", v.Waived
+	if role == taskhealth.Live {
+		p.Run.FastestPass = recorded.FastestPass
+	}
+	spread := max(p.Rules.StartInterval, MinDuration)
+	due = now.Add(time.Duration(float64(spread) * (1 - radicalInverse(nth))))
+	switch {
+	case proved:
+	case first.Before(due):
+		p.Start.FirstProbe = first // by the earlier daemon: a restart does not extend the limit on the start
+	case p.Rules.First != 0:
+		return first
+	}
+	return due
 }
 
 // publish shows the current health to readers. A probe does that four times, so it allocates nothing.
 func (c *watched) publish() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.published = c.shown
+	for role := range c.probes {
+		p := &c.probes[role]
+		p.published = Health{Probe: c.state.Probes[role].Probe, NextProbe: p.next, DueSince: p.dueSince, Evidence: p.evidence}
+	}
 }
 
-// read returns the published health.
-func (c *watched) read() Health {
+// read returns the published health of a probe. ok is false if the container has none with that role.
+func (c *watched) read(role taskhealth.Role) (_ Health, ok bool) {
+	if int(role) >= len(c.probes) {
+		return Health{}, false
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.published.health()
+	return c.probes[role].published, true
 }
 
-// facts returns what is true now of the container and its probe.
-func (c *watched) facts() (f judge.Facts) {
-	if c.Node != nil {
-		f.Facts = c.Node.Facts()
+// runsCommand reports whether the probe that a role has starts a process.
+func (c *watched) runsCommand(role taskhealth.Role) bool {
+	if role < taskhealth.Probes {
+		return c.probes[role].Kind == Exec
 	}
-	if c.Required != nil {
-		f.Required = judge.Requirements(c.Required())
+	return role == taskhealth.Label && c.Setup.Label.Command != ""
+}
+
+// probeOf returns the probe that a role has, or nil. It may block.
+func (c *watched) probeOf(role taskhealth.Role) probe.Probe {
+	switch {
+	case role < taskhealth.Probes:
+		return c.probes[role].probe
+	case role == taskhealth.Label:
+		return c.NewProbe(labelSettings(c.Setup.Label))
 	}
-	f.InRollout = c.Proof != nil && c.Proof.Active()
-	return f
+	return nil
+}
+
+// beginning returns the event that begins a role.
+func (c *watched) beginning(role taskhealth.Role, now time.Time) judge.Begin {
+	switch {
+	case role < taskhealth.Probes:
+		return judge.Begin{Role: role, Probe: c.state.Probes[role].Probe, First: c.probes[role].next}
+	case role == taskhealth.Checks:
+		return judge.Begin{Role: role, First: now.Add(rand.N(eject.Every))} //nolint:gosec // only spreads load
+	}
+	return judge.Begin{Role: role}
 }
 
 // monotonicStart returns a main process's start on the monotonic clock, so that
@@ -110,26 +155,6 @@ func monotonicStart(started, now time.Time) time.Time {
 		return now
 	}
 	return now.Add(-now.Sub(started))
-}
-
-// firstDue returns when a container is first probed: StartInterval or Settings.First
-// after its main process started. Adopted containers would all be due at once, so
-// they are spread over the next StartInterval: the nth one gets the nth point of a
-// sequence. One whose Settings.First is not over yet keeps its time.
-func firstDue(w Watch, now time.Time, nth uint64) time.Time {
-	if w.Role == taskhealth.Checks {
-		return now.Add(rand.N(eject.Every)) //nolint:gosec // only spreads load
-	}
-	first := w.Started.Add(NextDelay(Health{}, w.Settings))
-	if !w.Adopted {
-		return first
-	}
-	spread := max(w.Settings.StartInterval, MinDuration)
-	due := now.Add(time.Duration(float64(spread) * (1 - radicalInverse(nth))))
-	if w.Settings.First != 0 && !w.Proved && first.After(due) {
-		return first
-	}
-	return due
 }
 
 // radicalInverse returns the nth point, in [0, 1), of the van der Corput

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"satld/healthcheck"
+	"satld/healthcheck/taskhealth"
 )
 
 // Container holds the facts about a container of this node that a verdict depends on.
@@ -21,7 +22,7 @@ type Container struct {
 	Ended   time.Time // zero before its end
 
 	Probed bool // it has a probe, which may not have run yet
-	Health healthcheck.Status
+	Health taskhealth.Status
 
 	// Set only for tasks of services.
 	Slot       string // service and slot

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"satld/healthcheck"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/model/dockerlabel"
 )
 
@@ -42,7 +43,7 @@ func TestJudge(t *testing.T) {
 	shop := compose("shop")
 	quiet := with(shop, LabelHealth)
 	file := compose("shop", LabelFile, "/run/health")
-	up := func(h healthcheck.Status) Container {
+	up := func(h taskhealth.Status) Container {
 		return Container{Labels: shop, Running: true, Probed: true, Health: h}
 	}
 	bare := Container{Labels: shop, Running: true}
@@ -130,7 +131,7 @@ func TestJudge(t *testing.T) {
 
 func TestTaskThatJoinsItsService(t *testing.T) {
 	shop, file := compose("shop"), compose("shop", LabelFile, "/run/health")
-	task := func(slot string, age time.Duration, h healthcheck.Status) Container {
+	task := func(slot string, age time.Duration, h taskhealth.Status) Container {
 		return Container{Labels: shop, Slot: slot, Created: now.Add(-age), Started: now.Add(-age), Running: true, Probed: true, Health: h}
 	}
 	writer := func(slot string, age time.Duration, problem string) Container {
@@ -169,7 +170,7 @@ func TestJudgeProperties(t *testing.T) {
 		one := rapid.Custom(func(t *rapid.T) Container {
 			c := Container{
 				Labels: labels.Draw(t, "labels"), Running: rapid.Bool().Draw(t, "running"), Probed: rapid.Bool().Draw(t, "probed"),
-				Health:  healthcheck.Status(rapid.IntRange(0, 2).Draw(t, "health")),
+				Health:  taskhealth.Status(rapid.IntRange(0, 2).Draw(t, "health")),
 				Created: now.Add(time.Duration(rapid.IntRange(-9, 0).Draw(t, "born")) * time.Second),
 			}
 			if rapid.Bool().Draw(t, "task") {

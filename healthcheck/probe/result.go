@@ -24,7 +24,7 @@ type Result struct {
 	By      Answerer
 	Control bool // of a gate's control probe, which says nothing about health
 
-	// The task's node adds these to a failure, from what it knows of the task's load.
+	// The judge adds these to a failure, from what it knows of the task's load.
 	Busy     bool          `json:"-"` // the task passes late, so this counts as a pass
 	Patience time.Duration `json:"-"` // how long the task must have failed until this result replaces it
 }

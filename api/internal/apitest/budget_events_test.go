@@ -86,9 +86,10 @@ func TestFlapping(t *testing.T) {
 	if n := strings.Count(logged.String(), "restart attempts used"); n != 2 {
 		t.Errorf("logged %d times: %s", n, &logged)
 	}
+	flapping := &healthcheck.Health{Status: healthcheck.Healthy}
+	flapping.Run.Dips = []time.Time{now, now, now}
 	f.containers.list = func() []executor.Snapshot {
-		return []executor.Snapshot{{TaskID: web[:6] + "-3", ServiceID: web, Serving: true, Settings: &healthcheck.Settings{Retries: 3},
-			Health: &healthcheck.Health{Status: healthcheck.Healthy, Dips: []time.Time{now, now, now}}}}
+		return []executor.Snapshot{{TaskID: web[:6] + "-3", ServiceID: web, Serving: true, Settings: &healthcheck.Settings{Retries: 3}, Health: flapping}}
 	}
 	h := into[satl.Health](t, f.must(t, 200, "GET", "/satl/v1/services/web/health", ""))
 	if len(h.Tasks) != 1 || !strings.Contains(h.Tasks[0].Flapping, "3 of 4 restart attempts used") || !strings.Contains(h.Tasks[0].Flapping, "failed and passed again 3 times") {

@@ -20,6 +20,7 @@ import (
 
 	"satld/executor"
 	"satld/healthcheck"
+	"satld/healthcheck/taskhealth"
 	"satld/image"
 	"satld/internal/host/platform"
 	"satld/network"
@@ -106,7 +107,7 @@ func TestContainerStatus(t *testing.T) {
 	f := newFixture(t)
 	now := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC) // when virtual time begins
 	at := func(d time.Duration) time.Time { return now.Add(-d) }
-	health := func(s healthcheck.Status) *healthcheck.Health { return &healthcheck.Health{Status: s} }
+	health := func(s taskhealth.Status) *healthcheck.Health { return &healthcheck.Health{Status: s} }
 	for _, c := range []struct {
 		want string
 		c    executor.Snapshot
@@ -347,8 +348,9 @@ func TestContainerInspectHealth(t *testing.T) {
 	}
 	web := webTask()
 	start := time.Date(2026, 11, 29, 19, 20, 0, 123456789, time.UTC)
-	web.Health = &healthcheck.Health{Status: healthcheck.Unhealthy, FailingStreak: 2, Log: []healthcheck.Result{
+	web.Health = &healthcheck.Health{Status: healthcheck.Unhealthy, Log: []healthcheck.Result{
 		{Start: start, End: start.Add(time.Second), ExitCode: -1, Output: "Health check exceeded timeout (1s)"}}}
+	web.Health.Failing.Count = 2
 	f.containers.get = func(string) (executor.Snapshot, error) { return web, nil }
 	h, _ := health("web")
 	got, _ := json.Marshal(h)

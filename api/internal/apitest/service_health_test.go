@@ -66,10 +66,11 @@ func TestServiceHealth(t *testing.T) {
 		{TaskID: id(1), ServiceID: web, Serving: true, Started: time.Unix(1000, 0), Settings: &settings,
 			Health: &healthcheck.Health{Status: healthcheck.Healthy, NextProbe: next, Log: []healthcheck.Result{{ExitCode: 0, Output: "ok"}}}},
 		{TaskID: id(2), ServiceID: web, NotServing: "withdrawn: unhealthy: 3/3 probes failed", Settings: &settings,
-			Health: &healthcheck.Health{Status: healthcheck.Unhealthy, FailingStreak: 4, DueSince: time.Now().Add(-time.Hour), Log: []healthcheck.Result{{ExitCode: 1, Output: "refused"}}}},
+			Health: &healthcheck.Health{Status: healthcheck.Unhealthy, DueSince: time.Now().Add(-time.Hour), Log: []healthcheck.Result{{ExitCode: 1, Output: "refused"}}}},
 		{TaskID: "other", ServiceID: "another", Serving: true},
 		{ServiceID: ""},
 	}
+	snapshots[1].Health.Failing.Count = 4
 	f.containers.list = func() []executor.Snapshot { return snapshots }
 	peer = func() ([]satl.TaskHealth, error) {
 		return []satl.TaskHealth{{ID: id(3), Serving: true, Verdict: "healthy", FailingStreak: 1, Late: time.Minute, UnrouteAfter: 3, ReplaceAfter: 6, Log: []satl.Result{}}}, nil

@@ -256,7 +256,7 @@ func inspectedHealth(h *healthcheck.Health) *container.Health {
 	}
 	out := &container.Health{
 		Status:        h.Status.String(),
-		FailingStreak: h.FailingStreak,
+		FailingStreak: h.Failing.Count,
 		Log:           []*container.HealthcheckResult{},
 	}
 	for _, r := range h.Log {

@@ -102,7 +102,7 @@ func setProbe(t *satl.TaskHealth, s *healthcheck.Settings, h *healthcheck.Health
 	if h == nil {
 		return
 	}
-	t.Verdict, t.FailingStreak, t.Dips, t.Passes = h.Status.String(), h.FailingStreak, h.Dips, h.Passes
+	t.Verdict, t.FailingStreak, t.Dips, t.Passes = h.Status.String(), h.Failing.Count, h.Run.Dips, h.Run.Passes
 	t.Late = h.Late(time.Now())
 	if !h.NextProbe.IsZero() {
 		t.NextProbe = &h.NextProbe

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Package outlier decides when the open connections of a broken task are closed. It does no I/O, and reads no clock.
 package outlier
 
 import (

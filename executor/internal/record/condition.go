@@ -18,7 +18,7 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 	if r.Waits() { // how its last run ended is no failure
 		return condition.Condition{Holds: condition.Paused | condition.Stopped, Suspended: r.Suspended}
 	}
-	c := condition.Condition{Outage: r.Outage, Streak: r.Canary != swarmspec.NoCanary && r.FailingProbes > 0, Restarts: r.Alone.Own}
+	c := condition.Condition{Outage: r.Outage, Streak: r.Canary != swarmspec.NoCanary && r.Streak, Restarts: r.Alone.Own}
 	switch {
 	case !r.Phase.Passed() && r.Ready.Pending && !r.Live.Pending:
 		c.Readiness = condition.Pending
@@ -59,7 +59,10 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 		c.App, c.Unprobed, c.Pinned = r.App, r.inheritsNothing(), r.Pinned
 		c.Stalled = c.Unhealthy() && r.Load == condition.Stalled
 	}
-	c.Waived, c.Lasted, c.Advisory = r.Live.Waived, r.Alone.Lasted, r.AdvisoryState()
+	c.Waived, c.Lasted = r.Live.Waived, r.Alone.Lasted
+	if r.Preset {
+		c.Advisory = r.AdvisoryState()
+	}
 	c.NoListener = r.NoListener // also during its stop, so that the order of its replacement stays
 	c.Untouched, c.Snapshots = r.Untouched, strings.Join(r.Snapshots, " ")
 	c.Starved, c.Struggled = r.Starved, r.Struggled
@@ -88,8 +91,8 @@ func (r Record) addProof(c *condition.Condition) {
 		return
 	}
 	passesLate := r.Load == condition.Busy
-	c.Unconfirmed = c.Stop == condition.Live && r.Unconfirmed > 0 && !passesLate
-	c.Accepts = c.Stop == condition.Live && r.accepts()
+	c.Unconfirmed = c.Stop == condition.Live && r.Unconfirmed && !passesLate
+	c.Accepts = c.Stop == condition.Live && r.Phase.Passed() && r.Accepts
 	if !r.Struggled {
 		c.Confirming = r.Confirming
 	}
@@ -148,7 +151,7 @@ func (e exitError) Error() string { return e.text }
 // ExitCode implements SwarmKit's exec.ExitCoder.
 func (e exitError) ExitCode() int { return e.code }
 
-// StatusErr returns the Status.Err of a RUNNING task. Leaders of earlier releases take it for withdrawn by the first word.
+// StatusErr returns the Status.Err of a RUNNING task.
 func (r Record) StatusErr(c condition.Condition) (text string) {
 	switch {
 	case c.Stop == condition.Restarting:

@@ -16,6 +16,9 @@ import (
 	"github.com/docker/docker/api/types/mount"
 
 	"satld/executor/internal/mounts"
+	"satld/healthcheck/taskhealth"
+	"satld/internal/model/advisory"
+	"satld/internal/model/condition"
 )
 
 // shown formats mounts for comparison: "volume data /data rw z".
@@ -79,5 +82,21 @@ func TestOldNetworks(t *testing.T) {
 	}
 	if err != nil || damage != nil || !reflect.DeepEqual(r.Endpoints, want) {
 		t.Errorf("got %+v, %v, %v; want %+v", r.Endpoints, damage, err, want)
+	}
+}
+
+// The findings were fields of the record itself, and keep their names.
+func TestStoredFindings(t *testing.T) {
+	const stored = `{"FastestPass":5,"Advisory":{"Finding":2},"Struggled":true,"Live":{"Reason":"r","Waived":true},"Ready":{"Pending":true},
+		"Failing":"f","InPenalty":true,"LostPort":80,"Load":1,"Overload":1,"Closed":{"Some":true},"Sockets":1,"NoListener":true}`
+	want := taskhealth.Findings{
+		FastestPass: 5, Advisory: advisory.State{Finding: advisory.Answers}, Struggled: true,
+		Live: taskhealth.Verdict{Reason: "r", Waived: true}, Ready: taskhealth.Verdict{Pending: true},
+		Failing: "f", InPenalty: true, LostPort: 80, Load: condition.Stalled, Overload: condition.ProbeTimesOut,
+		Closed: &condition.Ports{Some: true}, Sockets: taskhealth.SocketsCompared, NoListener: true,
+	}
+	var r Record
+	if err := json.Unmarshal([]byte(stored), &r); err != nil || !reflect.DeepEqual(r.Findings, want) {
+		t.Errorf("got %+v, %v", r.Findings, err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"satld/healthcheck"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
 	"satld/internal/model/dockerlabel"
@@ -62,7 +63,7 @@ func (r *Record) SetServiceLabels(labels map[string]string) error {
 	r.Drain, r.DrainFollows = drain, !fixed
 	r.FailOpen = labels[healthcheck.LabelFailOpen] == "true"
 	r.Eject, r.KeepConnections = labels[healthcheck.LabelEject] == "true", labels[healthcheck.LabelKeepConnections] == "true"
-	r.SetFailing(r.Failing)
+	r.SetEjection(r.Ejection)
 	r.FollowsApp = labels[healthcheck.LabelAppHealth] == "true"
 	r.Preset = preset.In(labels)
 	r.setGuesses(labels)
@@ -84,10 +85,10 @@ func (r Record) Compose() replica.Task {
 	return replica.Task{Stack: r.Stack, Service: r.ServiceName, Key: r.Key, ContainerName: r.ContainerName, Slot: r.Slot}
 }
 
-// SetFailing records why the checks for ejection fail, or "". It records nothing while ejection is off.
-func (r *Record) SetFailing(why string) {
-	if r.Failing = ""; r.Eject {
-		r.Failing = why
+// SetEjection records what the checks for ejection have shown. It records nothing while ejection is off.
+func (r *Record) SetEjection(e taskhealth.Ejection) {
+	if r.Ejection = (taskhealth.Ejection{}); r.Eject {
+		r.Ejection = e
 	}
 }
 

@@ -85,9 +85,16 @@ func (r Record) Replaceable() bool {
 	return r.Phase == PhaseReplaceable || r.Phase == PhaseStarting && r.Reason != ""
 }
 
-// MarkReplaceable makes the task wait for permission. One that has never passed keeps its phase.
-func (r *Record) MarkReplaceable(reason string) {
-	if r.Enter(PhaseReplaceable, reason) || r.Phase == PhaseStarting {
+// Judge is Enter for the phase that a verdict asks for. A task that has never passed keeps its phase, and has a reason
+// only while it waits for its replacement.
+func (r *Record) Judge(next Phase, reason string) (entered bool) {
+	switch {
+	case r.Enter(next, reason):
+		return true
+	case r.Phase == PhaseStarting && next != PhaseReplaceable:
+		r.Reason = ""
+	case r.Phase == PhaseStarting, next == PhaseUnhealthy: // one probe may have taken over from the other
 		r.Reason = reason
 	}
+	return false
 }

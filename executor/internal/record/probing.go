@@ -3,11 +3,9 @@
 package record
 
 import (
-	"cmp"
-
 	"satld/healthcheck"
+	"satld/healthcheck/taskhealth"
 	"satld/image"
-	"satld/internal/model/facts"
 	"satld/internal/model/guess"
 	"satld/swarmspec"
 )
@@ -59,14 +57,6 @@ func (r *Record) setGuesses(labels map[string]string) {
 // OwesPass reports whether the run has yet to pass a probe that is more than a guess.
 func (r Record) OwesPass() bool { return !r.Phase.Passed() && !r.Guesses.Probe.Optional() }
 
-// NameProbe adds to the reason of a verdict that its probe is the image's, if it is.
-func (r Record) NameProbe(reason string) string {
-	if reason == "" || !r.ImageProbe && r.Guesses.Probe == facts.ProbeChosen {
-		return reason
-	}
-	return reason + " (the image's HEALTHCHECK)"
-}
-
 // InheritHealthcheck completes the healthcheck from the image, if the container inherits, and checks the result.
 func (r *Record) InheritHealthcheck(img image.Image) (healthcheck.Policy, error) {
 	spec, err := r.probeSpec().WithImage(img.Config.Config.Healthcheck)
@@ -91,29 +81,11 @@ func (r Record) Required() []string {
 	return swarmspec.ServiceList(r.Requires, r.Config.Labels[healthcheck.LabelRequires])
 }
 
-// Verdict is what one probe says about the traffic of a container. The zero value admits it.
-type Verdict struct {
-	Pending bool   `json:",omitempty"` // the probe has yet to pass
-	Reason  string `json:",omitempty"` // why it has withdrawn the container
-	Waived  bool   `json:",omitempty"` // it admits the container without a pass
-}
-
-// Apply updates the verdict. The first reason stays, because a new one would begin a rollout's deadline again.
-func (v *Verdict) Apply(t healthcheck.Transition) {
-	v.Waived = t.Health.Waived
-	v.Pending = v.Pending && !t.Health.EverHealthy && !v.Waived
-	if t.Health.Withdrawn {
-		v.Reason = cmp.Or(v.Reason, t.Reason())
-	} else {
-		v.Reason = ""
-	}
-}
-
 // InitVerdicts sets the verdicts of a run that begins, or that an earlier release has recorded without them.
 func (r *Record) InitVerdicts(p healthcheck.Policy) {
 	gates := p.Settings.GatesRunning()
 	switch {
-	case r.Live != Verdict{} || r.Ready != Verdict{}:
+	case r.Live != taskhealth.Verdict{} || r.Ready != taskhealth.Verdict{}:
 	case r.Phase == PhaseStarting:
 		r.Live.Pending, r.Ready.Pending = gates, p.Ready != nil
 	case gates:

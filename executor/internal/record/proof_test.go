@@ -11,7 +11,7 @@ import (
 )
 
 func TestUnconfirmed(t *testing.T) {
-	awaitsProof := Record{State: Running, Phase: PhaseServing, Preset: true, InRollout: true, Unconfirmed: 1}
+	awaitsProof := Record{State: Running, Phase: PhaseServing, Preset: true, InRollout: true, Unconfirmed: true}
 	if c := awaitsProof.Condition(false); !c.Unconfirmed || c.Traffic() != condition.Serves || awaitsProof.StatusErr(c) != "" {
 		t.Errorf("condition %+v, want one that serves without an error, and is unconfirmed", c)
 	}

@@ -15,8 +15,8 @@ import (
 
 	"satld/executor/internal/mounts"
 	"satld/healthcheck"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/host/program"
-	"satld/internal/model/advisory"
 	"satld/internal/model/condition"
 	"satld/internal/model/diskspace"
 	"satld/internal/model/guess"
@@ -28,7 +28,7 @@ import (
 )
 
 // Record is what the state directory says about a container, so that the next daemon can take
-// it over. It does not include health: each daemon probes for itself.
+// it over. It has what the judge of its health has found, but no results: each daemon probes for itself.
 type Record struct {
 	Version int
 	ID      string
@@ -74,12 +74,9 @@ type Record struct {
 	FollowsApp      bool `json:",omitempty"` // service label satl.traffic.app-health
 	Preset          bool `json:",omitempty"` // service label satl.preset
 
-	Guesses     guess.Set     `json:",omitzero"`  // about its probe
-	ImageProbe  bool          `json:",omitempty"` // the command of a task's probe is that of its image
-	FastestPass time.Duration `json:",omitempty"` // of that probe, as of its last verdict
-
-	Advisory   advisory.State `json:",omitzero"`  // see AdvisoryState
-	OwnCommand bool           `json:",omitempty"` // it does not run the command of its image
+	Guesses    guess.Set `json:",omitzero"`  // about its probe
+	ImageProbe bool      `json:",omitempty"` // the command of a task's probe is that of its image
+	OwnCommand bool      `json:",omitempty"` // it does not run the command of its image
 
 	State     State
 	Frozen    bool   // paused by a commit or snapshot, not by a client: the next daemon resumes it
@@ -116,28 +113,16 @@ type Record struct {
 	Canary swarmspec.CanaryTraffic `json:",omitempty"` // until its task is promoted
 
 	// These are about the proof of its release.
-	Replaces     string        `json:",omitempty"` // see taskstate.Rollout
-	DataOf       string        `json:",omitempty"` // likewise
-	Baseline     string        `json:",omitempty"` // the fingerprint of that data before the first start, or "" if that is unknown
-	Untouched    bool          `json:",omitempty"` // see condition.Condition
-	Snapshots    []string      `json:",omitempty"` // likewise
-	OwnSnapshots bool          `json:",omitempty"` // no earlier task has taken them
-	Struggled    bool          `json:",omitempty"` // see condition.Condition
-	FirstPass    time.Time     `json:"-"`          // of the probe that was the last to pass
-	Confirming   time.Duration `json:"-"`          // see condition.Condition
+	Replaces     string   `json:",omitempty"` // see taskstate.Rollout
+	DataOf       string   `json:",omitempty"` // likewise
+	Baseline     string   `json:",omitempty"` // the fingerprint of that data before the first start, or "" if that is unknown
+	Untouched    bool     `json:",omitempty"` // see condition.Condition
+	Snapshots    []string `json:",omitempty"` // likewise
+	OwnSnapshots bool     `json:",omitempty"` // no earlier task has taken them
 
-	// Live is the verdict of its first or only probe, and Ready that of a readiness probe beside it.
-	Live, Ready Verdict            `json:",omitzero"`
-	Outage      condition.Outage   `json:",omitzero"`  // that excuses its failures; an ended run keeps its last one
-	Failing     string             `json:",omitempty"` // why it should be ejected before a verdict: see SetFailing
-	InPenalty   bool               `json:",omitempty"` // it passes the checks again, and is only Failing until its penalty time ends
-	LostPort    uint16             `json:",omitempty"` // the checks miss it; later ones could not know that it was open
-	Load        condition.Load     `json:",omitempty"` // without the preset, only Calm or Stalled
-	Overload    condition.Overload `json:",omitempty"`
-	App         condition.App      `json:",omitzero"`
-	Closed      *condition.Ports   `json:",omitempty"` // its published ports that accept no clients
-	Sockets     Sockets            `json:",omitempty"` // what is known of Closed
-	NoListener  bool               `json:",omitempty"` // see condition.Condition
+	taskhealth.Findings
+	Outage condition.Outage `json:",omitzero"` // that excuses its failures; an ended run keeps its last one
+	App    condition.App    `json:",omitzero"`
 
 	// These explain what is wrong with a run.
 	Redirect  int              `json:",omitempty"` // see condition.Condition
@@ -165,9 +150,6 @@ type Record struct {
 	StopBy     time.Time     // when the grace period ends; zero: no signal sent yet, or never killed
 
 	// These are not saved.
-	FailingProbes int    `json:"-"` // how many of its probes have a streak of failures, also below their thresholds
-	Unconfirmed   int    `json:"-"` // how many of its probes need another pass: see healthcheck.Proof
-	KeepsFailing  bool   `json:"-"` // it has failed the checks for ejection for long enough to lose its open connections
 	Pinned        bool   `json:"-"` // see condition.Condition
 	LimitsRefused string `json:"-"` // why the task keeps other limits than its spec has
 	Unreadable    error  `json:"-"` // why its file, or that of its process, cannot be read; the record is then not saved
@@ -199,13 +181,10 @@ func (r Record) EarlierRun() string {
 func (r *Record) EndRun() {
 	r.Phase, r.Reason, r.Killed, r.Error = PhaseStarting, "", false, ""
 	r.StopSignal, r.StopGrace, r.DrainBy, r.StopBy = 0, 0, time.Time{}, time.Time{}
-	r.InUse, r.HandedOver, r.FailingProbes, r.Unconfirmed = false, false, 0, 0
+	r.InUse, r.HandedOver, r.Pinned, r.Signal, r.SignalAt = false, false, false, 0, time.Time{}
 	r.OOMKilled, r.NodeShort, r.SnapshotOf, r.CommandAt = false, false, nil, time.Time{}
-	r.Live, r.Ready, r.Outage, r.Failing = Verdict{}, Verdict{}, condition.Outage{}, ""
-	r.InPenalty, r.LostPort, r.App, r.Advisory = false, 0, condition.App{}, advisory.State{}
-	r.KeepsFailing, r.Pinned, r.Load, r.Overload = false, false, condition.Calm, condition.NoOverload
-	r.Signal, r.SignalAt, r.Closed, r.NoListener = 0, time.Time{}, nil, false
-	r.Sockets, r.FirstPass, r.Confirming = SocketsUnseen, time.Time{}, 0
+	r.Findings = taskhealth.Findings{FastestPass: r.FastestPass, Struggled: r.Struggled}
+	r.Outage, r.App = condition.Outage{}, condition.App{}
 	r.Redirect, r.OOMKills, r.FileLimit, r.Defect, r.Space, r.Unwritable, r.Starved = 0, 0, 0, nil, nil, nil, false
 }
 

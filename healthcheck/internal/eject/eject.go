@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"satld/healthcheck/probe"
-	"satld/internal/model/taskhealth"
+	"satld/healthcheck/taskhealth"
 )
 
 const (

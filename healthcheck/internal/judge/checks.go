@@ -3,11 +3,14 @@
 package judge
 
 import (
+	"fmt"
 	"time"
 
 	"satld/healthcheck/internal/eject"
 	"satld/healthcheck/internal/finding"
-	"satld/internal/model/taskhealth"
+	"satld/healthcheck/internal/listening"
+	"satld/healthcheck/probe"
+	"satld/healthcheck/taskhealth"
 )
 
 // This file checks a task more often than its probes do. The results count toward no verdict.
@@ -17,6 +20,14 @@ import (
 // checkBatch is the time between the moments at which regular checks begin: waking up costs more than a check.
 const checkBatch = eject.Every / 2
 
+func (s *step) beginChecks(first time.Time) {
+	s.ports = listening.Watch{Published: s.setup.PublishedTCP()}
+	if lost := s.evidence.LostPort; lost != 0 {
+		s.ports.Expected = []uint16{lost}
+	}
+	s.wait(taskhealth.Checks, Regular, first)
+}
+
 // checkAttempt repeats a probe that opens a connection, the readiness probe if it can. Without one it looks at the ports.
 func (t *Task) checkAttempt() Attempt {
 	for _, role := range []taskhealth.Role{taskhealth.Ready, taskhealth.Live} {
@@ -24,7 +35,7 @@ func (t *Task) checkAttempt() Attempt {
 			return Attempt{With: role, Timeout: eject.Timeout(w.Timeout(), w.Log)}
 		}
 	}
-	return Attempt{With: taskhealth.Checks}
+	return Attempt{With: taskhealth.Checks, AfterPass: taskhealth.Look{At: taskhealth.WatchedPorts, Expected: t.ports.Expected}}
 }
 
 func (w *Watched) decidesTraffic() bool { return w.active && !w.Rules.KeepsTraffic }
@@ -37,7 +48,8 @@ func (s *step) checkDue() {
 	}
 }
 
-func (s *step) checked(a Attempt, f finding.Finding, seen taskhealth.Observation) {
+func (s *step) checked(e Ended) {
+	a, seen, f := e.Attempt, e.Seen, finding.Of(s.withPorts(e.Result, e.Sight))
 	c, valid := checkOf(a, f)
 	if a.With != taskhealth.Checks && s.facts.Preset {
 		s.gauge(a.With, f)
@@ -52,9 +64,33 @@ func (s *step) checked(a Attempt, f finding.Finding, seen taskhealth.Observation
 		s.Checks, wait = s.Checks.Step(c, s.now)
 	}
 	if s.Checks.Failing != "" || s.Checks.Ejection != before {
-		s.do(Eject, taskhealth.Checks, Regular)
+		s.tell(taskhealth.Action{Do: taskhealth.Eject})
 	}
 	s.nextCheck(f.Start, wait)
+}
+
+// withPorts returns the result of a check that has looked at the ports. It fails while the task has closed one.
+func (s *step) withPorts(r probe.Result, sight taskhealth.Sight) probe.Result {
+	switch sight.Reading {
+	case taskhealth.Failed:
+		r.ExitCode, r.Phase = -1, probe.PhaseSetup
+	case taskhealth.Read:
+		s.evidence.LostPort = s.ports.Missing(sight.Ports, s.lastPass(), r.Start)
+		if port := s.evidence.LostPort; port != 0 {
+			r.ExitCode, r.Phase, r.Output = 1, probe.PhaseConnect, fmt.Sprintf("it no longer listens on port %d", port)
+		}
+	}
+	return r
+}
+
+// lastPass returns when a probe began whose last result is a pass, or zero.
+func (s *step) lastPass() time.Time {
+	for role := range taskhealth.Probes {
+		if w := &s.Probes[role]; w.decidesTraffic() && len(w.Log) > 0 && w.Failing.Count == 0 && !w.last().Busy {
+			return w.last().Start
+		}
+	}
+	return time.Time{}
 }
 
 // checkOf returns what a result means as a check. valid is false if it says nothing about the task.

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
 // Package judge decides a task's health. Step takes a state, an event, the facts and the time, and returns the next
-// state and what to do. It does no I/O, and reads no clock. No rule reads the name of an image, a program or a user.
+// state, orders for the scheduler, and actions for the task's node. It does no I/O, and reads no clock.
+// No rule reads the name of an image, a program or a user.
 //
 // A result is classified once, as a finding.Finding. The last column of this table says where a rule comes from:
 // spec is the specification, and a row with another word applies only if a label, a profile or the preset asks for it.
@@ -22,14 +23,17 @@
 //	starting   the same client error in a gate       condemned   Replace         gate.go
 //	starting   the image's probe never passes        waived      Admit           waiver.go
 //	waived     a failure, once another task passed   withdrawn   Withdraw        waiver.go
-//	healthy    fewer than Retries failures           healthy     Flag            spec
+//	healthy    fewer than Retries failures           healthy     Prove           spec
 //	healthy    Retries failures in a row             condemned   Replace         spec
 //	healthy    the same, if a replacement must wait  withdrawn   Withdraw        running.go
-//	healthy    the same, with the action none        healthy     Show            running.go
+//	healthy    the same, with the action none        healthy     Admit           running.go
 //	healthy    a timeout                             healthy     Try (Late)      overload.go
 //	healthy    a failure while it passes late        healthy     Report          overload.go
 //	healthy    two failed checks in a row            healthy     Eject           checks.go
 //	healthy    a result that a rollout waits for     healthy     Prove           proof.go
+//	healthy    trouble during its rollout            healthy     Attest          clients.go
+//	healthy    a look finds a port open or closed    healthy     Attest          sockets.go
+//	healthy    the image's health label fails        healthy     Advise          label.go
 //	withdrawn  ReturnAfter passes in a row           healthy     Admit           running.go
 //	withdrawn  ReplaceAfter failures in a row        condemned   Replace         running.go
 //	withdrawn  errors, or its server is gone         condemned   Replace         recovery.go
@@ -37,6 +41,9 @@
 //	condemned  a failure that is excused             withdrawn   Withdraw        running.go
 //	condemned  its doubt is about to end             condemned   Try (LastCall)  overload.go
 //	condemned  its doubt ends                        condemned   Report          overload.go
+//
+// The table is that of a task with one probe. verdict.go combines two: the task gets Hold until both have passed,
+// and Admit only while both admit it.
 //
 // A condemned task has a ReplaceReason. Its node stops it once Standing.Spared and the leader allow that.
 //

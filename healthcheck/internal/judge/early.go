@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"satld/internal/model/taskhealth"
+	"satld/healthcheck/taskhealth"
 )
 
 // This file probes a starting task between its regular probes, while it listens. Only a pass counts.
@@ -32,18 +32,18 @@ type early struct {
 }
 
 // probesEarly reports whether a task waits for a first pass whose time the user has left to satld.
-func (w *Watched) probesEarly(facts Facts) bool {
+func (w *Watched) probesEarly(facts taskhealth.Facts) bool {
 	waits := w.InStart() && !facts.Admitted && !w.Waived && w.ReplaceReason == ""
 	return facts.Preset && !w.Rules.FixedStart && waits
 }
 
 // acceptsClients reports whether a task listens where its clients will connect. Until then a pass may come from another
 // server: the one that initializes a database answers only on a unix socket or on the loopback.
-func acceptsClients(p taskhealth.Ports) bool {
-	if len(p.Published) == 0 {
-		return len(p.Listening) > 0
+func acceptsClients(listening, published []uint16) bool {
+	if len(published) == 0 {
+		return len(listening) > 0
 	}
-	return slices.ContainsFunc(p.Published, func(port uint16) bool { return slices.Contains(p.Listening, port) })
+	return slices.ContainsFunc(published, func(port uint16) bool { return slices.Contains(listening, port) })
 }
 
 // planEarly plans the next round, if that can be expected to end before the next regular probe.
@@ -61,8 +61,8 @@ func (s *step) planEarly(role taskhealth.Role) {
 	}
 }
 
-func (s *step) looked(role taskhealth.Role, ports taskhealth.Ports) {
-	if acceptsClients(ports) {
+func (s *step) looked(role taskhealth.Role, sight taskhealth.Sight) {
+	if acceptsClients(sight.Ports, s.setup.PublishedTCP()) {
 		s.do(Try, role, Early)
 	} else {
 		s.retryEarly(role)

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"satld/healthcheck/probe"
-	"satld/internal/model/taskhealth"
+	"satld/healthcheck/taskhealth"
+	"satld/traffic/redirect"
 )
 
 const never = time.Hour
@@ -27,13 +28,16 @@ type start struct {
 	ended        time.Duration // with Admit or Replace
 	regular      []time.Duration
 	looks, early int
-	told         []Effect // to the node
+	told         []taskhealth.Effect // to the node
 }
 
 // startOf plays the scheduler, until the task is admitted or replaced.
 func startOf(t *testing.T, srv server, rules Rules, facts taskhealth.Facts) *start {
 	t.Helper()
-	s := &start{played: &played{facts: Facts{Facts: facts}, now: epoch}}
+	s := &start{played: &played{facts: facts, now: epoch}}
+	for _, target := range srv.published {
+		s.setup.Ports = append(s.setup.Ports, redirect.Port{Proto: "tcp", Target: target})
+	}
 	type pending struct {
 		at    time.Time
 		event Event
@@ -47,7 +51,11 @@ func startOf(t *testing.T, srv server, rules Rules, facts taskhealth.Facts) *sta
 	}
 	p := Probe{Rules: rules, Started: epoch}
 	for next := Event(Begin{Probe: p, First: epoch.Add(p.Delay())}); ; next, s.now, queue = queue[0].event, queue[0].at, queue[1:] {
-		for _, a := range s.take(next) {
+		o := s.take(next)
+		for _, a := range o.actions {
+			s.told = append(s.told, a.Do)
+		}
+		for _, a := range o.orders {
 			switch a.Do {
 			case Wait:
 				drop(a.Track)
@@ -60,11 +68,9 @@ func startOf(t *testing.T, srv server, rules Rules, facts taskhealth.Facts) *sta
 				}
 				e := s.try(srv, a.Track)
 				queue = append(queue, pending{e.Result.End, e})
-			default:
-				s.told = append(s.told, a.Do)
 			}
 		}
-		if slices.Contains(s.told, Admit) || slices.Contains(s.told, Replace) {
+		if slices.Contains(s.told, taskhealth.Admit) || slices.Contains(s.told, taskhealth.Replace) {
 			s.ended = s.now.Sub(epoch)
 			return s
 		}
@@ -78,9 +84,8 @@ func (s *start) try(srv server, track Track) Ended {
 	switch track.Purpose {
 	case Look:
 		s.looks++
-		e.Ports.Published = srv.published
 		if age >= srv.listens {
-			e.Ports.Listening = []uint16{80}
+			e.Sight.Ports = []uint16{80}
 		}
 		return e
 	case Early:
@@ -125,7 +130,7 @@ func TestEarlyPass(t *testing.T) {
 		"the user's times":              {server{}, Profile{FixedStart: true}, 5 * s, 5 * s},
 	} {
 		got := startOf(t, c.server, startRules(c.profile), withPreset)
-		if got.Probes[0].Status != Healthy || got.ended < c.from || got.ended > c.to {
+		if got.Probes[0].Status != taskhealth.Healthy || got.ended < c.from || got.ended > c.to {
 			t.Errorf("%s: %+v after %v, want healthy after %v to %v", name, got.Probes[0].Verdict, got.ended, c.from, c.to)
 		}
 	}

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"satld/healthcheck/probe"
-	"satld/internal/model/taskhealth"
+	"satld/healthcheck/taskhealth"
 )
 
 // Purpose is why a probe is run.
 type Purpose int
 
-// The purposes. The checks for ejection have only the first.
+// The purposes. The roles without a verdict have only the first.
 const (
 	Regular  Purpose = iota
 	Late             // it follows a timeout, and waits much longer, beside the regular ones
@@ -29,26 +29,20 @@ type Track struct {
 	Purpose Purpose
 }
 
-// Facts are what is true at an event. Required and InRollout are those of the event's probe.
-type Facts struct {
-	taskhealth.Facts
-	Required  Requirements
-	InRollout bool // a rollout waits for the task
-}
+// Judged reports whether all its results count toward a verdict.
+func (t Track) Judged() bool { return t.Purpose == Regular && t.Role < taskhealth.Probes }
 
 // Event is something that has happened to a task.
 type Event interface{ event() }
 
 type (
-	// Begin adds a probe to the task, with what an earlier daemon has found. Checks need no Probe.
+	// Begin starts the attempts of a role.
 	Begin struct {
-		Role     taskhealth.Role
-		Probe    Probe
-		First    time.Time // when the first attempt is due
-		Standing taskhealth.Standing
-		Ejection taskhealth.Ejection
+		Role  taskhealth.Role
+		Probe Probe     // of Live or Ready, with what an earlier daemon has found
+		First time.Time // when the first attempt of a probe or of the checks is due
 	}
-	// End removes a probe.
+	// End undoes Begin.
 	End struct{ Role taskhealth.Role }
 	// Pause suspends a probe.
 	Pause struct{ Role taskhealth.Role }
@@ -68,11 +62,10 @@ type (
 	Ended struct {
 		Track   Track
 		Attempt Attempt
-		Result  probe.Result
-		Argv    []string // of a command, to classify its result
+		Result  probe.Result // a pass if it has run no probe
+		Argv    []string     // of a command, to classify its result
 		Seen    taskhealth.Observation
-		Vitals  taskhealth.Vitals // if the attempt has asked for them
-		Ports   taskhealth.Ports  // of a Look, which has no Result
+		Sight   taskhealth.Sight // if the attempt has asked for a look
 	}
 	// Stuck is a failure of a regular attempt that cannot be killed, and so has not ended.
 	Stuck struct {
@@ -88,7 +81,7 @@ func (e Ended) Counts() bool {
 	if e.Track.Purpose == Early {
 		return e.Result.Passed()
 	}
-	return e.Track.Purpose == Regular && e.Track.Role != taskhealth.Checks
+	return e.Track.Judged()
 }
 
 func (Begin) event()      {}
@@ -102,31 +95,19 @@ func (Ended) event()      {}
 func (Stuck) event()      {}
 func (Skipped) event()    {}
 
-// Effect is something to do.
-type Effect int
+// Command is something that the scheduler has to do.
+type Command int
 
-// The first effects are for the scheduler. The others are for the task's node, and the state has their details.
+// The commands.
 const (
-	Wait    Effect = iota // send Due at a time
-	Try                   // make an attempt when it has a slot, and send Ended or Skipped: see Task.Attempt
-	Abandon               // drop the timer and the attempt, and send nothing
-
-	Admit    // as far as this probe is concerned, the task gets traffic
-	Withdraw // it gets none
-	Replace  // it gets none, and is replaced; it is stopped only while Standing.Spared allows that
-	Show     // it is unhealthy, and nothing follows from that
-	Prove    // Proof.Unconfirmed has changed
-	Flag     // a streak of failures has begun or ended
-	Report   // Task.Standing has changed
-	Eject    // a check has confirmed or changed the task's ejection
+	Wait    Command = iota // send Due at a time
+	Try                    // make an attempt when it has a slot, and send Ended or Skipped: see Task.Attempt
+	Abandon                // drop the timer and the attempt, and send nothing
 )
 
-// Schedules reports whether the effect is for the scheduler.
-func (e Effect) Schedules() bool { return e <= Abandon }
-
-// Action is an effect on a track.
-type Action struct {
-	Do    Effect
+// Order is a command for a track.
+type Order struct {
+	Do    Command
 	Track Track
 	At    time.Time // of Wait
 }
@@ -143,11 +124,9 @@ const (
 
 // Attempt says how to make an attempt.
 type Attempt struct {
-	With    taskhealth.Role // whose probe it runs
+	With    taskhealth.Role // whose probe it runs; Checks and Sockets have none
 	Method  Method
 	Timeout time.Duration
-	Vitals  Readings
-}
 
-// Readings say when an attempt reads the task's vitals.
-type Readings struct{ AfterPass, AfterFailure bool }
+	AfterPass, AfterFailure taskhealth.Look
+}

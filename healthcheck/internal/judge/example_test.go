@@ -8,14 +8,14 @@ import (
 
 	"satld/healthcheck/internal/judge"
 	"satld/healthcheck/probe"
-	"satld/internal/model/taskhealth"
+	"satld/healthcheck/taskhealth"
 )
 
 func Example() {
 	at := func(second int64) time.Time { return time.Unix(second, 0) }
 	rules := judge.Rules{Spec: judge.Spec{Interval: 5 * time.Second, StartInterval: 5 * time.Second, Timeout: 3 * time.Second, Retries: 2}}
-	facts := judge.Facts{Facts: taskhealth.Facts{OfService: true, Preset: true, Admitted: true}}
-	task, _ := judge.Step(judge.Task{}, judge.Begin{Probe: judge.Probe{Rules: rules, Started: at(0)}, First: at(5)}, facts, at(0))
+	facts := taskhealth.Facts{OfService: true, Preset: true, Admitted: true}
+	task, _, _ := judge.Step(judge.Task{}, judge.Begin{Probe: judge.Probe{Rules: rules, Started: at(0)}, First: at(5)}, facts, at(0))
 
 	regular, late := judge.Track{}, judge.Track{Purpose: judge.Late}
 	pass, timeout := probe.Result{}, probe.Result{ExitCode: -1, Phase: probe.PhaseRun}
@@ -26,16 +26,19 @@ func Example() {
 	}{{regular, pass, 5, 5}, {regular, timeout, 10, 13}, {regular, timeout, 18, 21}, {late, pass, 13, 25}, {regular, timeout, 26, 29}} {
 		e.result.Start, e.result.End = at(e.start), at(e.end)
 		ended := judge.Ended{Track: e.track, Attempt: task.Attempt(e.track, at(e.start)), Result: e.result}
-		var actions []judge.Action
-		task, actions = judge.Step(task, ended, facts, at(e.end))
+		next, orders, actions := judge.Step(task, ended, facts, at(e.end))
+		task = next
+		for _, o := range orders {
+			if o.Do == judge.Try {
+				fmt.Println(e.end, "probe late:", o.Track == late)
+			}
+		}
 		for _, a := range actions {
 			switch a.Do {
-			case judge.Admit:
+			case taskhealth.Admit:
 				fmt.Println(e.end, "admit")
-			case judge.Replace:
-				fmt.Println(e.end, "replace; spared:", task.Standing.Spared == taskhealth.InDoubt)
-			case judge.Try:
-				fmt.Println(e.end, "probe late:", a.Track == late)
+			case taskhealth.Replace:
+				fmt.Println(e.end, "replace; spared:", a.Spared == taskhealth.InDoubt)
 			}
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"satld/healthcheck/internal/finding"
 	"satld/healthcheck/internal/load"
 	"satld/healthcheck/probe"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/model/condition"
-	"satld/internal/model/taskhealth"
 )
 
 // This file finds out whether a task is busy when its probes fail.

@@ -7,16 +7,7 @@ import (
 
 	"satld/healthcheck/internal/finding"
 	"satld/healthcheck/probe"
-)
-
-// Status is a verdict, as Docker names it.
-type Status int
-
-// The statuses, with the values of healthcheck.Status.
-const (
-	Starting Status = iota
-	Healthy
-	Unhealthy
+	"satld/healthcheck/taskhealth"
 )
 
 // Streak counts failures in a row.
@@ -33,7 +24,7 @@ func (s *Streak) add(f finding.Finding) {
 
 // Verdict is what the results of one probe mean for its task.
 type Verdict struct {
-	Status        Status
+	Status        taskhealth.Status
 	Withdrawn     bool   // it gets no traffic until it passes
 	Waived        bool   // it has never passed, but gets traffic, because its probe is only a guess
 	ReplaceReason string // why it has to be replaced, or ""
@@ -52,20 +43,20 @@ type Probe struct {
 	Start Start
 	Run   Run
 
-	Required Requirements // at the last result
-	Excused  bool         // that was a failure during or shortly after the outage of a required service
-	broken   Streak       // the failures that no start or recovery explains
+	Required taskhealth.Requirements // at the last result
+	Excused  bool                    // that was a failure during or shortly after the outage of a required service
+	broken   Streak                  // the failures that no start or recovery explains
 }
 
 // InStart reports whether the task has never passed, under this daemon or an earlier one.
 func (p *Probe) InStart() bool { return !p.EverHealthy && !p.Start.Proved }
 
-// Judge returns the probe after one more result. Step calls it; it is exported for healthcheck.Fold.
-func (p Probe) Judge(f finding.Finding, required Requirements) Probe {
+// judge takes one more result.
+func (p *Probe) judge(f finding.Finding, required taskhealth.Requirements) {
 	p.Required = required
 	if f.Control {
 		p.judgeControl(f)
-		return p
+		return
 	}
 	p.Excused = !f.Passed() && f.Start.Before(required.ExcusedUntil)
 	p.log(f)
@@ -77,7 +68,6 @@ func (p Probe) Judge(f finding.Finding, required Requirements) Probe {
 	} else {
 		p.judgeRunning(f)
 	}
-	return p
 }
 
 // measure records what the times of later probes depend on.

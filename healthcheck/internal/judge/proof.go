@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"satld/healthcheck/internal/finding"
+	"satld/healthcheck/taskhealth"
 )
 
 // This file gives a rollout the passes that it wants as proof.
@@ -22,7 +23,7 @@ const (
 	maxConfirmations = 4
 )
 
-// Proof is how far a probe has come in proving a release.
+// Proof is how far one probe has come in proving a release.
 type Proof struct {
 	Unconfirmed bool // it needs another pass: it has had only one, or has failed since
 
@@ -31,12 +32,12 @@ type Proof struct {
 }
 
 // awaitsProof reports whether a rollout waits for further passes. The rules for a start cover the first.
-func (w *Watched) awaitsProof(facts Facts) bool {
+func (w *Watched) awaitsProof(facts taskhealth.Facts) bool {
 	return facts.InRollout && !w.Rules.KeepsTraffic && !w.InStart()
 }
 
 // prove updates the proof after a result was judged, and reports whether Unconfirmed has changed.
-func (w *Watched) prove(f finding.Finding, facts Facts) (changed bool) {
+func (w *Watched) prove(f finding.Finding, facts taskhealth.Facts) (changed bool) {
 	t := &w.Proof
 	if f.Passed() {
 		t.passes++
@@ -53,8 +54,22 @@ func (w *Watched) prove(f finding.Finding, facts Facts) (changed bool) {
 	return true
 }
 
+// prove brings the proof of the task up to date after a result of one of its probes.
+func (s *step) prove(role taskhealth.Role, f finding.Finding) {
+	if w := &s.Probes[role]; !f.Control && w.prove(f, s.facts) {
+		if w.Proof.Unconfirmed {
+			s.firstPass = s.now // or else it has failed, and so has struggled
+		} else {
+			s.proof.Confirming = s.now.Sub(s.firstPass)
+		}
+	}
+	live, ready := &s.Probes[taskhealth.Live], &s.Probes[taskhealth.Ready]
+	s.proof.Unconfirmed = live.Proof.Unconfirmed || ready.Proof.Unconfirmed
+	s.proof.Streak = live.Failing.Count > 0 || ready.Failing.Count > 0
+}
+
 // Wait returns the time from the end of a probe to the next. It is shorter than Delay while the next result is needed.
-func (w *Watched) Wait(facts Facts) time.Duration {
+func (w *Watched) Wait(facts taskhealth.Facts) time.Duration {
 	usual := w.Delay()
 	switch {
 	case w.Start.Gate.controlDue:

@@ -8,7 +8,7 @@ import (
 
 	"satld/healthcheck/internal/finding"
 	"satld/healthcheck/probe"
-	"satld/internal/model/taskhealth"
+	"satld/healthcheck/taskhealth"
 )
 
 // This file keeps the preset's minutes for tasks that may be starting or recovering.
@@ -41,37 +41,43 @@ func (p *Probe) mayBeRecovering(f finding.Finding) bool {
 
 // vitals are what is remembered of a task's ports and processes.
 type vitals struct {
-	serving []int             // its processes when it passed and listened; nil until then
-	readAt  time.Time         // of the last reading after a pass; zero once it has failed since
-	failing taskhealth.Vitals // at its last result, if that was a failure
+	serving []int            // its processes when it passed and listened; nil until then
+	readAt  time.Time        // of the last reading after a pass; zero once it has failed since
+	failing taskhealth.Sight // at its last result, if that was a failure
 }
 
 // vitalsWanted returns when an attempt that begins now must read the task's vitals. That is not free.
-func (w *Watched) vitalsWanted(now time.Time) Readings {
+func (w *Watched) vitalsWanted(now time.Time) (afterPass, afterFailure taskhealth.Look) {
 	if !w.Rules.Guesses.ReplaceAfter || w.Rules.Connects {
-		return Readings{}
+		return afterPass, afterFailure
 	}
 	v := &w.vitals
 	known := v.serving != nil
-	return Readings{AfterFailure: known, AfterPass: v.readAt.IsZero() || !known && now.Sub(v.readAt) >= portsInterval}
+	if v.readAt.IsZero() || !known && now.Sub(v.readAt) >= portsInterval {
+		afterPass.At = taskhealth.Vitals
+	}
+	if known {
+		afterFailure.At = taskhealth.Vitals
+	}
+	return afterPass, afterFailure
 }
 
 // examine takes the vitals after a result, and reports whether the task's server is gone: at two failures in a row
 // it has had no port, one of its processes has ended, and no new one has lasted from the first to the second.
 func (v *vitals) examine(e Ended) (dead bool) {
-	before, now := v.failing, e.Vitals
+	before, now := v.failing, e.Sight
 	if e.Result.Passed() {
-		v.failing = taskhealth.Vitals{}
-		if e.Attempt.Vitals.AfterPass {
+		v.failing = taskhealth.Sight{}
+		if e.Attempt.AfterPass.At == taskhealth.Vitals {
 			v.serving, v.readAt = nil, e.Result.End
 		}
-		if now.Listens {
+		if len(now.Servers) > 0 {
 			v.serving = now.Processes
 		}
 		return false
 	}
 	v.failing, v.readAt = now, time.Time{}
-	if before.Listens || now.Listens || len(before.Processes) == 0 || len(now.Processes) == 0 {
+	if len(before.Servers) > 0 || len(now.Servers) > 0 || len(before.Processes) == 0 || len(now.Processes) == 0 {
 		return false
 	}
 	ended := func(pid int) bool { return !slices.Contains(now.Processes, pid) }

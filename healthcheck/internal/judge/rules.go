@@ -52,14 +52,3 @@ type Preset struct {
 	Guesses guess.Set
 	Docker  DockerTimes
 }
-
-// Requirements are what a node knows about the services that a task requires: see healthcheck.Requirements.
-type Requirements struct {
-	ExcusedUntil time.Time
-	Patience     time.Duration
-}
-
-// patient reports whether it is too early to replace a task that has been failing since the given time.
-func (q Requirements) patient(since, now time.Time) bool {
-	return q.Patience > 0 && now.Sub(since) < q.Patience
-}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"satld/healthcheck/internal/finding"
+	"satld/healthcheck/taskhealth"
 )
 
 // MaxDips is how many dips of a probe are kept.
@@ -40,7 +41,7 @@ func (p *Probe) countPass() {
 	p.pass()
 	r.counted = Streak{}
 	if staysOut {
-		p.Status, p.Withdrawn = Unhealthy, true
+		p.Status, p.Withdrawn = taskhealth.Unhealthy, true
 		r.Passes++
 	} else {
 		r.Passes = 0
@@ -62,7 +63,7 @@ func (p *Probe) countFailure(f finding.Finding) {
 	switch {
 	case f.Patience > 0 && f.End.Sub(counted.Since) < f.Patience: // see weigh
 		p.ReplaceReason = ""
-	case p.Required.patient(counted.Since, f.End), p.Rules.KeepsRunning:
+	case p.Required.Patient(counted.Since, f.End), p.Rules.KeepsRunning:
 	case excusedUntil.IsZero():
 		p.end(f, p.Failing.Count, p.replaceAfter(f))
 	default:
@@ -70,8 +71,8 @@ func (p *Probe) countFailure(f finding.Finding) {
 	}
 }
 
-// Reprieves reports whether the last result lifts a replacement that is no longer asked for, or that an earlier daemon has asked for.
-func (p *Probe) Reprieves() bool {
+// reprieves reports whether the last result lifts a replacement that is no longer asked for, or that an earlier daemon has asked for.
+func (p *Probe) reprieves() bool {
 	patient := len(p.Log) > 0 && p.last().Patience > 0
-	return p.Status == Healthy || p.Run.Passes > 0 || p.Excused || patient
+	return p.Status == taskhealth.Healthy || p.Run.Passes > 0 || p.Excused || patient
 }

@@ -10,6 +10,7 @@ import (
 	"satld/healthcheck/internal/finding"
 	"satld/healthcheck/internal/words"
 	"satld/healthcheck/probe"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/util/loop"
 )
 
@@ -33,7 +34,7 @@ func (p *Probe) interval() time.Duration {
 
 // pass: "A single success resets the streak and makes it healthy immediately."
 func (p *Probe) pass() {
-	p.Verdict, p.Failing, p.EverHealthy = Verdict{Status: Healthy}, Streak{}, true
+	p.Verdict, p.Failing, p.EverHealthy = Verdict{Status: taskhealth.Healthy}, Streak{}, true
 }
 
 // inStartPeriod: "Failures are ignored while the status is starting and the probe began inside StartPeriod. Once a
@@ -46,7 +47,7 @@ func (p *Probe) inStartPeriod(f finding.Finding) bool {
 func (p *Probe) fail(f finding.Finding) {
 	p.Failing.add(f)
 	if p.Failing.Count >= p.Rules.Retries {
-		p.Status, p.Withdrawn = Unhealthy, !p.Rules.KeepsTraffic
+		p.Status, p.Withdrawn = taskhealth.Unhealthy, !p.Rules.KeepsTraffic
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"satld/healthcheck/internal/finding"
 	"satld/healthcheck/internal/words"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/util/loop"
 )
 
@@ -65,18 +66,18 @@ func (p *Probe) startBound() time.Time {
 func (p *Probe) judgeByLimit(f finding.Finding) {
 	p.Start.Bound = p.startBound()
 	switch {
-	case p.Required.patient(loop.Later(p.Start.FirstProbe, p.Required.ExcusedUntil), f.End):
+	case p.Required.Patient(loop.Later(p.Start.FirstProbe, p.Required.ExcusedUntil), f.End):
 	case p.Rules.Guesses.StartLimit && p.isBroken(f):
 		p.failStart(fmt.Sprintf("%d probes in a row got an error that no slow start explains, %s", p.broken.Count, words.LastProbe(f.Result)))
 	case !p.Start.Bound.After(f.End):
-		*p = p.Expired()
+		p.expire()
 	default:
 		p.Start.Gate.controlDue = p.needsControl(f)
 	}
 }
 
-// Expired returns the probe of a task that has reached Start.Bound without a pass. At least one probe must have failed.
-func (p Probe) Expired() Probe {
+// expire fails a start that has reached Start.Bound without a pass. At least one probe must have failed.
+func (p *Probe) expire() {
 	last := words.LastProbe(p.last())
 	if p.inGate() {
 		p.failStart(fmt.Sprintf("health gate not passed within %v, %s", GateBound, last))
@@ -84,10 +85,9 @@ func (p Probe) Expired() Probe {
 	} else {
 		p.failStart(fmt.Sprintf("no probe passed within %v of the first one, %s", p.Rules.StartLimit, last))
 	}
-	return p
 }
 
 func (p *Probe) failStart(why string) {
-	p.Status, p.Withdrawn, p.ReplaceReason = Unhealthy, true, "unhealthy: "+why
+	p.Status, p.Withdrawn, p.ReplaceReason = taskhealth.Unhealthy, true, "unhealthy: "+why
 	p.Start.Bound, p.Start.Gate.controlDue = time.Time{}, false
 }

@@ -3,53 +3,25 @@
 package judge
 
 import (
-	"slices"
 	"time"
 
 	"satld/healthcheck/internal/eject"
 	"satld/healthcheck/internal/finding"
 	"satld/healthcheck/internal/load"
-	"satld/internal/model/condition"
-	"satld/internal/model/taskhealth"
+	"satld/healthcheck/taskhealth"
 )
-
-// Task is all that is known about the health of one run of a task. The zero value has no probes.
-type Task struct {
-	Probes   [2]Watched // by their roles, Live and Ready
-	Checks   eject.State
-	Standing taskhealth.Standing
-
-	overloadAt time.Time // when a probe last showed an overload
-	looking    bool      // a timer runs for the next look at a spared task
-}
-
-// Watched is a probe of a task, with its schedule and what it says about load.
-type Watched struct {
-	Probe
-	Proof Proof
-
-	active, paused bool
-	due            time.Time // of the next regular attempt
-	early          early
-	vitals         vitals
-	gauge          load.Gauge
-	late, lastCall bool // these attempts are under way
-	retryLate      bool // an error of the late probe is followed by another one
-}
 
 // step is one call of Step.
 type step struct {
 	Task
-	facts   Facts
+	facts   taskhealth.Facts
 	now     time.Time
-	actions []Action
+	orders  []Order
+	actions []taskhealth.Action
 }
 
-// Step returns the task after an event, and what to do, in order.
-func Step(t Task, e Event, facts Facts, now time.Time) (Task, []Action) {
-	if e, ok := e.(Begin); ok && e.Role == taskhealth.Live {
-		t.Standing = e.Standing
-	}
+// Step returns the task after an event, with what its scheduler and its node have to do, each in order.
+func Step(t Task, e Event, facts taskhealth.Facts, now time.Time) (Task, []Order, []taskhealth.Action) {
 	s := step{Task: t, facts: facts, now: now}
 	switch e := e.(type) {
 	case Begin:
@@ -72,63 +44,68 @@ func Step(t Task, e Event, facts Facts, now time.Time) (Task, []Action) {
 		s.skipped(e.Track)
 	}
 	s.spare()
-	if s.Standing != t.Standing { // first, so that a spared task is not stopped for its verdict
-		s.actions = slices.Insert(s.actions, 0, Action{Do: Report})
-	}
-	return s.Task, s.actions
+	s.weighEvidence()
+	return s.Task, s.orders, s.actionsSince(&t)
 }
 
-// Attempt returns how to make an attempt that begins now.
-func (t *Task) Attempt(track Track, now time.Time) Attempt {
-	if track.Role == taskhealth.Checks {
-		return t.checkAttempt()
-	}
-	w, a := &t.Probes[track.Role], Attempt{With: track.Role}
-	switch track.Purpose {
-	case Late:
-		a.Timeout = max(condition.Patience, w.gauge.Timeout)
-	case LastCall:
-		a.Timeout = load.LastCall
-	default:
-		a.Timeout, a.Vitals = w.TimeoutAt(now), w.vitalsWanted(now)
-		if w.Start.Gate.controlDue {
-			a.Method = Control
-		} else if w.inGate() {
-			a.Method = Gated
+// actionsSince returns the actions of the step. Changed findings come first: a spared task must not be stopped for its
+// verdict, and one that is admitted may take over at once.
+func (s *step) actionsSince(before *Task) (all []taskhealth.Action) {
+	note := func(e taskhealth.Effect, changed bool) {
+		if changed {
+			all = append(all, taskhealth.Action{Do: e})
 		}
 	}
-	return a
+	note(taskhealth.Report, s.Standing != before.Standing)
+	note(taskhealth.Advise, s.label.State != before.label.State)
+	note(taskhealth.Prove, s.proof != before.proof)
+	note(taskhealth.Attest, s.evidence != before.evidence)
+	all = append(all, s.actions...)
+	for i := range all {
+		all[i].Findings = s.findings()
+	}
+	return all
 }
 
-func (s *step) do(e Effect, role taskhealth.Role, purpose Purpose) {
-	s.actions = append(s.actions, Action{Do: e, Track: Track{role, purpose}})
+func (s *step) do(c Command, role taskhealth.Role, purpose Purpose) {
+	s.orders = append(s.orders, Order{Do: c, Track: Track{role, purpose}})
 }
 
 func (s *step) wait(role taskhealth.Role, purpose Purpose, until time.Time) {
-	s.actions = append(s.actions, Action{Do: Wait, Track: Track{role, purpose}, At: until})
+	s.orders = append(s.orders, Order{Do: Wait, Track: Track{role, purpose}, At: until})
 }
 
+func (s *step) tell(a taskhealth.Action) { s.actions = append(s.actions, a) }
+
 func (s *step) begin(e Begin) {
-	if e.Role == taskhealth.Checks {
-		s.Checks = eject.State{Ejection: e.Ejection}
-	} else {
+	switch e.Role {
+	case taskhealth.Checks:
+		s.beginChecks(e.First)
+	case taskhealth.Label:
+		s.beginLabel()
+	case taskhealth.Sockets:
+		s.beginSockets()
+	default:
 		rules := e.Probe.Rules
 		s.Probes[e.Role] = Watched{
 			Probe: e.Probe, active: true, due: e.First,
 			gauge: load.Gauge{Readiness: rules.Readiness, Timeout: rules.Timeout},
 		}
 		s.planEarly(e.Role)
+		s.wait(e.Role, Regular, e.First)
 	}
-	s.wait(e.Role, Regular, e.First)
 }
 
 func (s *step) end(role taskhealth.Role) {
-	if role == taskhealth.Checks {
-		s.do(Abandon, role, Regular)
+	if role < taskhealth.Probes {
+		s.pause(role)
+		s.Probes[role].active = false
 		return
 	}
-	s.pause(role)
-	s.Probes[role].active = false
+	s.do(Abandon, role, Regular)
+	if role == taskhealth.Checks {
+		s.Checks = eject.State{}
+	}
 }
 
 func (s *step) pause(role taskhealth.Role) {
@@ -154,8 +131,8 @@ func (s *step) due(t Track) {
 		s.checkDue()
 	case t.Purpose == LastCall:
 		s.looking = false // spare takes the next look
-	case t.Purpose == Look:
-		s.do(Try, t.Role, Look)
+	case !t.Judged():
+		s.do(Try, t.Role, t.Purpose)
 	default:
 		s.regularDue(t.Role)
 	}
@@ -164,11 +141,19 @@ func (s *step) due(t Track) {
 // regularDue starts a probe. But a start that has reached its limit is judged without one, unless a required service may excuse it.
 func (s *step) regularDue(role taskhealth.Role) {
 	s.abandonEarly(role)
-	if s.Probes[role].atBound() && s.facts.Required == (Requirements{}) {
+	if s.Probes[role].atBound() && s.required(role) == (taskhealth.Requirements{}) {
 		s.expire(role)
 	} else {
 		s.do(Try, role, Regular)
 	}
+}
+
+// required returns the requirements that may excuse a probe. Nothing excuses a task that is not ready.
+func (s *step) required(role taskhealth.Role) taskhealth.Requirements {
+	if role != taskhealth.Live {
+		return taskhealth.Requirements{}
+	}
+	return s.facts.Required
 }
 
 func (w *Watched) atBound() bool { return w.due.Equal(w.Start.Bound) }
@@ -176,8 +161,8 @@ func (w *Watched) atBound() bool { return w.due.Equal(w.Start.Bound) }
 func (s *step) expire(role taskhealth.Role) {
 	w := &s.Probes[role]
 	before := w.Verdict
-	w.Probe = w.Expired()
-	s.announce(role, before)
+	w.expire()
+	s.conclude(role, before)
 	s.schedule(role)
 }
 
@@ -185,13 +170,17 @@ func (s *step) ended(e Ended) {
 	role, f := e.Track.Role, finding.OfCommand(e.Result, e.Argv)
 	switch {
 	case role == taskhealth.Checks:
-		s.checked(e.Attempt, f, e.Seen)
+		s.checked(e)
+	case role == taskhealth.Label:
+		s.labelChecked(e)
+	case role == taskhealth.Sockets:
+		s.socketsSeen(e.Sight)
 	case e.Track.Purpose == Late:
 		s.lateEnded(role, f)
 	case e.Track.Purpose == LastCall:
 		s.lastCallEnded(f)
 	case e.Track.Purpose == Look:
-		s.looked(role, e.Ports)
+		s.looked(role, e.Sight)
 	case !e.Counts():
 		s.retryEarly(role)
 	default:
@@ -205,6 +194,11 @@ func (s *step) skipped(t Track) {
 	switch {
 	case t.Role == taskhealth.Checks:
 		s.nextCheck(s.now, eject.Every)
+	case t.Role == taskhealth.Label:
+		s.nextLabelCheck()
+	case t.Role == taskhealth.Sockets:
+		s.sockets.pause = max(s.sockets.pause, quickPortCheck)
+		s.nextSocketLook()
 	case t.Purpose == Late:
 		s.Probes[t.Role].late = false
 	case t.Purpose == LastCall:
@@ -219,30 +213,10 @@ func (s *step) skipped(t Track) {
 // judge takes a result that counts toward the verdict.
 func (s *step) judge(role taskhealth.Role, f finding.Finding) {
 	w := &s.Probes[role]
-	before, failed := w.Verdict, w.Failing.Count > 0
-	w.Probe = w.Judge(f, s.facts.Required)
-	if !f.Control && w.prove(f, s.facts) {
-		s.do(Prove, role, Regular)
-	}
-	if failed != (w.Failing.Count > 0) {
-		s.do(Flag, role, Regular)
-	}
-	s.announce(role, before)
-}
-
-// announce says what follows from a probe's verdict, if that has changed.
-func (s *step) announce(role taskhealth.Role, before Verdict) {
-	switch v := s.Probes[role].Verdict; {
-	case v == before:
-	case v.ReplaceReason != "":
-		s.do(Replace, role, Regular)
-	case v.Withdrawn:
-		s.do(Withdraw, role, Regular)
-	case v.Status == Unhealthy && !v.Waived:
-		s.do(Show, role, Regular)
-	default:
-		s.do(Admit, role, Regular)
-	}
+	before := w.Verdict
+	w.judge(f, s.required(role))
+	s.prove(role, f)
+	s.conclude(role, before)
 }
 
 // schedule makes the next probe due after the usual wait, or at the limit on the start if that comes first. A task

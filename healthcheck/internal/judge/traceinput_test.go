@@ -7,8 +7,8 @@ import (
 
 	"satld/healthcheck/internal/judge"
 	"satld/healthcheck/probe"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/model/condition"
-	"satld/internal/model/taskhealth"
 )
 
 // This file turns the fields of a trace's line into the values of an event.
@@ -16,7 +16,7 @@ import (
 // The names of values in a trace.
 var (
 	roleNames     = []string{taskhealth.Live: "live", taskhealth.Ready: "ready", taskhealth.Checks: "none"}
-	statusNames   = []string{judge.Starting: "starting", judge.Healthy: "healthy", judge.Unhealthy: "unhealthy"}
+	statusNames   = []string{taskhealth.Starting: "starting", taskhealth.Healthy: "healthy", taskhealth.Unhealthy: "unhealthy"}
 	methodNames   = []string{judge.Plain: "probe", judge.Gated: "gate", judge.Control: "control"}
 	loadNames     = []string{condition.Calm: "calm", condition.Stalled: "stalled", condition.Shedding: "shedding", condition.Busy: "busy"}
 	overloadNames = []string{condition.NoOverload: "none", condition.ProbeTimesOut: "times-out", condition.ProbeCannotRun: "cannot-run"}
@@ -78,7 +78,7 @@ func (in input) result(now time.Time) (r probe.Result) {
 
 // world is what a trace has said about its task and its service.
 type world struct {
-	judge.Facts
+	taskhealth.Facts
 	seen  taskhealth.Observation
 	stops bool // its record no longer takes a load
 }

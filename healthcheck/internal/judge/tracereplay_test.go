@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"satld/healthcheck/internal/judge"
-	"satld/internal/model/taskhealth"
+	"satld/healthcheck/taskhealth"
 )
 
 // checkGrid is the time between the moments at which the recorded checks began.
@@ -31,7 +31,8 @@ type replay struct {
 	abandoned map[judge.Track]bool          // these have yet to end
 	tried     bool                          // the last step has asked for a regular attempt
 
-	probes   [2]toldProbe
+	verdicts [taskhealth.Probes]judge.Verdict
+	proof    taskhealth.Proof
 	standing taskhealth.Standing
 	ejection taskhealth.Ejection
 
@@ -39,12 +40,6 @@ type replay struct {
 	decisions []string          // of this line
 	late      []string          // what has become of late probes since that was last shown
 	lastCall  time.Time         // when one has begun that no review has shown yet
-}
-
-// toldProbe is what the node was told about a probe.
-type toldProbe struct {
-	judge.Verdict
-	unconfirmed, failing bool
 }
 
 func newReplay(inputs []input) *replay {
@@ -75,7 +70,7 @@ func (r *replay) play(in input) []string {
 	case "watch":
 		r.watch(in, role)
 	case "settings":
-		r.step(role, judge.Amend{Role: role, Rules: in.rules(r.task.Probes[role].Rules)})
+		r.step(judge.Amend{Role: role, Rules: in.rules(r.task.Probes[role].Rules)})
 	case "due":
 		if r.due(regular) {
 			r.start(regular)
@@ -97,13 +92,13 @@ func (r *replay) play(in input) []string {
 		r.skip(regular)
 		r.showLoad()
 	case "pause":
-		r.step(role, judge.Pause{Role: role})
+		r.step(judge.Pause{Role: role})
 		r.showSchedule(role)
 	case "pause-late":
 		r.late = slices.Compact(r.late)
 		r.showLoad()
 	case "resume":
-		r.step(role, judge.Resume{Role: role})
+		r.step(judge.Resume{Role: role})
 		r.showSchedule(role)
 	case "late":
 		r.lateResult(in, judge.Track{Role: role, Purpose: judge.Late})
@@ -114,7 +109,7 @@ func (r *replay) play(in input) []string {
 	case "checks":
 		r.beginChecks(in)
 	case "checks-end":
-		r.step(taskhealth.Checks, judge.End{Role: taskhealth.Checks})
+		r.step(judge.End{Role: taskhealth.Checks})
 	case "check-due":
 		if r.dueCheck() {
 			r.decide("check", r.attempts[checksTrack].Timeout)
@@ -129,37 +124,30 @@ func (r *replay) play(in input) []string {
 	return r.decisions
 }
 
-func (r *replay) factsOf(role taskhealth.Role) judge.Facts {
-	f := r.world.Facts
-	if role != taskhealth.Live {
-		f.Required = judge.Requirements{}
-	}
-	return f
-}
-
-// step gives an event to Step, and carries out the actions.
-func (r *replay) step(role taskhealth.Role, e judge.Event) {
-	var actions []judge.Action
-	r.task, actions = judge.Step(r.task, e, r.factsOf(role), r.now)
-	r.tried = false
+// step gives an event to Step, and carries out the orders and actions.
+func (r *replay) step(e judge.Event) {
+	task, orders, actions := judge.Step(r.task, e, r.world.Facts, r.now)
+	r.task, r.tried = task, false
 	for _, a := range actions {
-		switch role := a.Track.Role; a.Do {
+		switch {
+		case a.Do.IsVerdict():
+			r.verdicts[a.Role] = task.Probes[a.Role].Verdict
+		case a.Do == taskhealth.Prove:
+			r.proof = a.Proof
+		case a.Do == taskhealth.Report:
+			r.report(a.Standing)
+		case a.Do == taskhealth.Eject:
+			r.ejection = a.Ejection
+		}
+	}
+	for _, o := range orders {
+		switch o.Do {
 		case judge.Wait:
-			r.timers[a.Track] = a.At
+			r.timers[o.Track] = o.At
 		case judge.Try:
-			r.try(a.Track)
+			r.try(o.Track)
 		case judge.Abandon:
-			r.abandon(a.Track)
-		case judge.Admit, judge.Withdraw, judge.Replace, judge.Show:
-			r.probes[role].Verdict = r.task.Probes[role].Verdict
-		case judge.Prove:
-			r.probes[role].unconfirmed = !r.probes[role].unconfirmed
-		case judge.Flag:
-			r.probes[role].failing = !r.probes[role].failing
-		case judge.Report:
-			r.report(r.task.Standing)
-		case judge.Eject:
-			r.ejection = r.task.Checks.Ejection
+			r.abandon(o.Track)
 		}
 	}
 }
@@ -176,7 +164,7 @@ func (r *replay) try(t judge.Track) {
 	case t.Purpose == judge.Regular:
 		r.tried = true
 	case r.abandoned[t]:
-		r.step(t.Role, judge.Skipped{Track: t})
+		r.step(judge.Skipped{Track: t})
 	case t.Purpose == judge.Late:
 		r.attempts[t] = r.task.Attempt(t, r.now)
 		r.late = append(r.late, field("probe-late", r.attempts[t].Timeout))
@@ -194,9 +182,9 @@ func (r *replay) abandon(t judge.Track) {
 }
 
 func (r *replay) changeFacts(in input) {
-	before := r.world.Facts.Facts
-	if r.world.read(in, r.started); r.world.Facts.Facts != before {
-		r.step(taskhealth.Live, judge.Reconsider{})
+	before := r.world.Facts
+	if r.world.read(in, r.started); r.world.Facts != before {
+		r.step(judge.Reconsider{})
 	}
 }
 
@@ -218,15 +206,17 @@ func (r *replay) watch(in input, role taskhealth.Role) {
 	r.showLoad()
 	r.decisions = nil // these were inputs
 
-	r.probes[role].Verdict = p.Verdict
-	r.step(role, judge.Begin{Role: role, Probe: p, First: r.started.Add(due), Standing: r.standing})
+	if r.verdicts[role] = p.Verdict; role == taskhealth.Live {
+		r.task.Standing = r.standing
+	}
+	r.step(judge.Begin{Role: role, Probe: p, First: r.started.Add(due)})
 	r.showSchedule(role)
 }
 
 // due ends the wait for a regular probe, and reports whether Step asks for an attempt.
 func (r *replay) due(t judge.Track) bool {
 	delete(r.timers, t)
-	if r.step(t.Role, judge.Due{Track: t}); !r.tried {
+	if r.step(judge.Due{Track: t}); !r.tried {
 		r.showSchedule(t.Role)
 	}
 	return r.tried
@@ -238,7 +228,7 @@ func (r *replay) start(t judge.Track) {
 }
 
 func (r *replay) skip(t judge.Track) {
-	r.step(t.Role, judge.Skipped{Track: t})
+	r.step(judge.Skipped{Track: t})
 	r.showSchedule(t.Role)
 }
 
@@ -246,7 +236,7 @@ func (r *replay) skip(t judge.Track) {
 func (r *replay) end(in input, t judge.Track) (control bool) {
 	e := judge.Ended{Track: t, Attempt: r.attempts[t], Result: in.result(r.now), Seen: r.world.seen}
 	delete(r.attempts, t)
-	r.step(t.Role, e)
+	r.step(e)
 	return e.Result.Control
 }
 
@@ -266,10 +256,10 @@ func (r *replay) result(in input, t judge.Track) {
 }
 
 func (r *replay) stuck(in input, role taskhealth.Role) {
-	r.step(role, judge.Stuck{Role: role, Result: in.result(r.now)})
+	r.step(judge.Stuck{Role: role, Result: in.result(r.now)})
 	r.showProbe(role)
 	w := &r.task.Probes[role]
-	r.decide("again", w.Wait(r.factsOf(role))+w.Rules.Timeout)
+	r.decide("again", w.Wait(r.world.Facts)+w.Rules.Timeout)
 }
 
 func (r *replay) lateResult(in input, t judge.Track) {
@@ -279,7 +269,7 @@ func (r *replay) lateResult(in input, t judge.Track) {
 	case runs == abandoned: // the recording had other decisions
 		in.result(r.now)
 		delete(r.attempts, t)
-		r.step(t.Role, judge.Skipped{Track: t})
+		r.step(judge.Skipped{Track: t})
 		r.decide("unexpected", true)
 	case runs:
 		r.end(in, t)
@@ -291,7 +281,7 @@ func (r *replay) lateResult(in input, t judge.Track) {
 func (r *replay) review() {
 	if _, waits := r.timers[lastCallTrack]; waits {
 		delete(r.timers, lastCallTrack)
-		r.step(taskhealth.Live, judge.Due{Track: lastCallTrack})
+		r.step(judge.Due{Track: lastCallTrack})
 	}
 	if r.standing.Spared == taskhealth.InDoubt {
 		r.decide("spared", true)
@@ -315,14 +305,15 @@ func (r *replay) beginChecks(in input) {
 	r.showEjection()
 	r.decisions = nil // these were inputs
 
-	r.step(taskhealth.Checks, judge.Begin{Role: taskhealth.Checks, First: r.now.Add(first), Ejection: *e})
+	r.task.Checks.Ejection = *e
+	r.step(judge.Begin{Role: taskhealth.Checks, First: r.now.Add(first)})
 	r.decide("repeats", roleNames[r.task.Attempt(checksTrack, r.now).With])
 }
 
 // dueCheck ends the wait for a check, and reports whether one begins.
 func (r *replay) dueCheck() bool {
 	delete(r.timers, checksTrack)
-	if r.step(taskhealth.Checks, judge.Due{Track: checksTrack}); r.tried {
+	if r.step(judge.Due{Track: checksTrack}); r.tried {
 		r.attempts[checksTrack] = r.task.Attempt(checksTrack, r.now)
 	} else {
 		r.showNext(checksTrack)
@@ -359,7 +350,7 @@ func (r *replay) show(owner, key string, value any) {
 }
 
 func (r *replay) showProbe(role taskhealth.Role) {
-	owner, told, w := roleNames[role], r.probes[role], &r.task.Probes[role]
+	owner, told, w := roleNames[role], r.verdicts[role], &r.task.Probes[role]
 	r.show(owner, "status", statusNames[told.Status])
 	r.show(owner, "streak", w.Failing.Count)
 	r.show(owner, "withdrawn", told.Withdrawn)
@@ -367,8 +358,10 @@ func (r *replay) showProbe(role taskhealth.Role) {
 	r.show(owner, "excused", w.Excused)
 	r.show(owner, "start-bound", timeSince(r.started, w.Start.Bound))
 	r.show(owner, "replace", told.ReplaceReason)
-	r.show(owner, "unconfirmed", told.unconfirmed)
-	r.show(owner, "wrong-flag", told.failing != (w.Failing.Count > 0))
+	r.show(owner, "unconfirmed", r.proof.Unconfirmed && w.Proof.Unconfirmed)
+	live, ready := &r.task.Probes[taskhealth.Live], &r.task.Probes[taskhealth.Ready]
+	streak, unconfirmed := live.Failing.Count+ready.Failing.Count > 0, live.Proof.Unconfirmed || ready.Proof.Unconfirmed
+	r.show(owner, "wrong-flag", r.proof.Streak != streak || r.proof.Unconfirmed != unconfirmed)
 }
 
 // showSchedule shows a probe with its next attempt.

@@ -4,6 +4,7 @@ package judge
 
 import (
 	"satld/healthcheck/internal/finding"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/model/facts"
 )
 
@@ -30,6 +31,6 @@ func (p *Probe) waives(f finding.Finding) bool {
 // revokeWaiver withdraws a task that fails a probe which another task of its service has passed by now.
 func (p *Probe) revokeWaiver() {
 	if p.Waived && !p.Rules.Guesses.Probe.Optional() {
-		p.Waived, p.Status, p.Withdrawn = false, Unhealthy, !p.Rules.KeepsTraffic
+		p.Waived, p.Status, p.Withdrawn = false, taskhealth.Unhealthy, !p.Rules.KeepsTraffic
 	}
 }

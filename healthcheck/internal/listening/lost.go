@@ -1,19 +1,17 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package outlier reads the sockets of a broken task that keeps running: whether it has closed a port (Ports), and when
-// its open connections are closed (Closer). It does no I/O, and reads no clock.
-package outlier
+package listening
 
 import (
 	"slices"
 	"time"
 )
 
-// firstTemporary is where the ports begin that systems give to temporary listeners, such as those of passive FTP.
-const firstTemporary = 10000
+// firstPassive is where the ports begin that systems give to temporary listeners, such as those of passive FTP.
+const firstPassive = 10000
 
-// Ports judges a task by its listening sockets, if its probe opens no connection.
-type Ports struct {
+// Watch judges a task by its listening sockets, if its probe opens no connection.
+type Watch struct {
 	Published []uint16 // the targets of its published TCP ports
 
 	// Expected has the ports that it must keep open: the published ones that it has listened on, or without
@@ -24,11 +22,11 @@ type Ports struct {
 
 // Missing returns an expected port that is not among those that the task listens on, or 0. passed is
 // when its last probe began, if that has passed. It then needs no unpublished port that was closed before, except its last.
-func (p *Ports) Missing(listening []uint16, passed, now time.Time) uint16 {
+func (p *Watch) Missing(listening []uint16, passed, now time.Time) uint16 {
 	for _, port := range listening {
-		lasting := port < firstTemporary || len(listening) == 1 && len(p.Expected) == 0
+		lasting := port < firstPassive || len(listening) == 1 && len(p.Expected) == 0
 		if wanted := slices.Contains(p.Published, port) || len(p.Published) == 0 && lasting; wanted && !slices.Contains(p.Expected, port) {
-			p.Expected = append(p.Expected, port)
+			p.Expected = append(slices.Clip(p.Expected), port)
 		}
 	}
 	gone := func(port uint16) bool { return !slices.Contains(listening, port) }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package listening compares the published ports of a task with its sockets.
+// Package listening compares the ports of a task with its sockets: whether its published ports are open (Compare), and
+// whether it has closed a port (Watch).
 //
 // Rules: docs/reference/health/status.md.
 package listening

@@ -12,12 +12,32 @@ import (
 
 	"pgregory.net/rapid"
 
+	"satld/healthcheck/internal/judge"
+	"satld/healthcheck/taskhealth"
 	"satld/test/fieldcase"
 )
 
 var epoch = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
 const sec = time.Second
+
+// stateOf returns the judge's state of a probe with that health.
+func stateOf(h Health, s Settings, started time.Time) *judge.Probe {
+	h.Rules, h.Started = s.rules(), started
+	return &h.Probe
+}
+
+// stepped returns the health of a container's only probe after an event. A probe that is due has reached its start limit.
+func stepped(h Health, s Settings, started time.Time, e judge.Event, now time.Time) Health {
+	task, _, _ := judge.Step(judge.Task{}, judge.Begin{Probe: *stateOf(h, s, started), First: h.Start.Bound}, taskhealth.Facts{}, now)
+	task, _, _ = judge.Step(task, e, taskhealth.Facts{}, now)
+	return Health{Probe: task.Probes[taskhealth.Live].Probe}
+}
+
+// judged is stepped for the result of a regular attempt.
+func judged(h Health, s Settings, started time.Time, r Result) Health {
+	return stepped(h, s, started, judge.Ended{Result: r, Argv: s.Argv}, r.End)
+}
 
 // foldRow is one history of probes.
 type foldRow struct {
@@ -40,8 +60,8 @@ func (c foldRow) test(t *testing.T) {
 			t.Fatal(err)
 		}
 		begun := epoch.Add(time.Duration(at) * sec)
-		h = Fold(h, s, epoch, Result{Start: begun, End: begun.Add(9 * sec), ExitCode: code})
-		got = append(got, fmt.Sprintf("%c%d", h.Status.String()[0], h.FailingStreak))
+		h = judged(h, s, epoch, Result{Start: begun, End: begun.Add(9 * sec), ExitCode: code})
+		got = append(got, fmt.Sprintf("%c%d", h.Status.String()[0], h.Failing.Count))
 	}
 	if g := strings.Join(got, " "); g != c.States {
 		t.Errorf("probes %s:\n got %s\nwant %s", c.Probes, g, c.States)
@@ -67,7 +87,7 @@ func TestFoldKeepsTheLastFive(t *testing.T) {
 	var h Health
 	var seen []Health
 	for i := range 8 {
-		h = Fold(h, Settings{Retries: 99}, epoch, Result{ExitCode: i + 1})
+		h = judged(h, Settings{Retries: 99}, epoch, Result{ExitCode: i + 1})
 		seen = append(seen, h)
 	}
 	codes := func(h Health) (c []int) {
@@ -100,10 +120,10 @@ func (row delayRow) test(t *testing.T) {
 		t.Fatal(err)
 	}
 	var h Health
-	delays := []time.Duration{NextDelay(h, s)}
+	delays := []time.Duration{stateOf(h, s, epoch).Delay()}
 	for _, result := range row.Results {
-		h = Fold(h, s, epoch, Result{Start: epoch, End: epoch, ExitCode: map[string]int{"pass": 0, "fail": 1}[result]})
-		delays = append(delays, NextDelay(h, s))
+		h = judged(h, s, epoch, Result{Start: epoch, End: epoch, ExitCode: map[string]int{"pass": 0, "fail": 1}[result]})
+		delays = append(delays, stateOf(h, s, epoch).Delay())
 	}
 	if !slices.Equal(delays, row.Delays) {
 		t.Errorf("got %v, want %v", delays, row.Delays)
@@ -115,12 +135,12 @@ func TestNextDelay(t *testing.T) {
 		timings{Interval: 30 * sec, Retries: 1}, []string{"fail", "pass", "fail"}, []time.Duration{5 * sec, 5 * sec, 30 * sec, 30 * sec},
 	}.test)
 	fieldcase.Run(t, "delays", func(t *testing.T, row delayRow) { row.test(t) })
-	if got := NextDelay(Health{}, Settings{}); got <= 0 {
+	if got := (Settings{}).firstDelay(); got <= 0 {
 		t.Errorf("unresolved settings cause a busy loop: %v", got)
 	}
 }
 
-// TestFoldProperties checks Fold against the rules in docs/reference/health/healthchecks.md on random
+// TestFoldProperties checks the step against the rules in docs/reference/health/healthchecks.md on random
 // histories.
 func TestFoldProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -139,7 +159,7 @@ func TestFoldProperties(t *testing.T) {
 			r := Result{Start: at, End: at, ExitCode: rapid.SampledFrom([]int{0, 0, 1, -1, 137}).Draw(t, "code")}
 			was := h
 			log := slices.Clone(h.Log)
-			h = Fold(h, s, epoch, r)
+			h = judged(h, s, epoch, r)
 			switch {
 			case r.ExitCode == 0:
 				if passed && counted > 0 {
@@ -158,14 +178,14 @@ func TestFoldProperties(t *testing.T) {
 			case passed:
 				want = Healthy
 			}
-			if h.Status != want || h.FailingStreak != counted || h.EverHealthy != passed {
+			if h.Status != want || h.Failing.Count != counted || h.EverHealthy != passed {
 				t.Fatalf("after %+v: %+v, want %v with %d", r, h, want, counted)
 			}
 			if n := len(h.Log); n > MaxLog || n == 0 || h.Log[n-1] != r {
 				t.Fatalf("log %+v", h.Log)
 			}
-			if kept := dips[max(0, len(dips)-MaxDips):]; !slices.Equal(h.Dips, kept) {
-				t.Fatalf("dips %v, want %v", h.Dips, kept)
+			if kept := dips[max(0, len(dips)-MaxDips):]; !slices.Equal(h.Run.Dips, kept) {
+				t.Fatalf("dips %v, want %v", h.Run.Dips, kept)
 			}
 			if !reflect.DeepEqual(log, slices.Clone(was.Log)) {
 				t.Fatalf("an earlier log was changed: %+v", was.Log)
