@@ -73,7 +73,6 @@ type Snapshot struct {
 	// stands alone is in Health and Settings.
 	Readiness     *healthcheck.Health
 	ReadySettings *healthcheck.Settings
-	Outage        Outage // of a required service, which excuses its failures
 
 	Condition condition.Condition // whether it serves, and why not
 	// Serving means that it gets new connections; otherwise NotServing says why it does not.
@@ -129,7 +128,7 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 	}
 	s.Unnamed = keptVolumes(r)
 	s.Health = health
-	s.Readiness, s.Outage = a.probes.readiness(c), r.Outage
+	s.Readiness = a.probes.readiness(c)
 	policy := r.Probing()
 	if policy.Probed {
 		s.Settings = &policy.Settings

@@ -11,6 +11,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/healthcheck/internal/durations"
+	"satld/healthcheck/internal/judge"
 )
 
 // TestBoundsOfProfiles checks the bounds of all profiles but docker, which
@@ -133,7 +134,7 @@ func TestDips(t *testing.T) {
 			t.Errorf("after %d probes: %v", p.count(), h.Run.Dips)
 		}
 		b.pass(5 * time.Minute)
-		if h := b.health("a"); len(h.Run.Dips) != MaxDips {
+		if h := b.health("a"); len(h.Run.Dips) != judge.MaxDips {
 			t.Errorf("%d dips are kept", len(h.Run.Dips))
 		}
 		if got := strings.Count(b.log.String(), "health is flapping"); got != 1 {

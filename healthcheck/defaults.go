@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"satld/healthcheck/internal/judge"
-	"satld/healthcheck/internal/words"
 )
 
 // Docker's defaults, for fields that the spec leaves unset, so that a spec
@@ -42,13 +41,8 @@ const (
 // Anything shorter is a mistake in the unit, and would be a busy loop.
 const MinDuration = judge.MinWait
 
-const (
-	// MaxLog is how many results inspect shows, as in Docker.
-	MaxLog = judge.MaxLog
-	// ReasonOutput is how many bytes of a probe's output an error or a log line
-	// quotes. The error is stored with the task and shown by `service ps`.
-	ReasonOutput = words.MaxExcerpt
-)
+// MaxLog is how many results inspect shows, as in Docker.
+const MaxLog = judge.MaxLog
 
 const (
 	// DefaultSlots is how many Exec probes are being started at a time on a node.

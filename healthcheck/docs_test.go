@@ -17,6 +17,7 @@ import (
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/docker/api/types/container"
 
+	"satld/healthcheck/internal/words"
 	"satld/healthcheck/probe"
 	"satld/test/testutil"
 )
@@ -56,7 +57,7 @@ func limitsTable() [][]string {
 		{"shortest duration", human(MinDuration), "the shortest time that a probe's setting accepts. 0 selects the setting's default"},
 		{"results kept", fmt.Sprint(MaxLog), "the latest results, which inspect shows in State.Health.Log"},
 		{"output kept", fmt.Sprintf("%d bytes", probe.MaxOutput), "how much of a probe's output each result keeps"},
-		{"output in a task's error", fmt.Sprintf("%d bytes", ReasonOutput), "how much of a probe's output service ps --no-trunc shows"},
+		{"output in a task's error", fmt.Sprintf("%d bytes", words.MaxExcerpt), "how much of a probe's output service ps --no-trunc shows"},
 		{"body that a condition sees", fmt.Sprintf("%d KiB", probe.MaxMatch>>10), "a condition sees only this much of the start of a response's body, after decompression"},
 		{"text or regular expression of a condition", fmt.Sprintf("%d bytes", maxText), fmt.Sprintf("a regular expression must also compile to at most %d instructions. Each character takes about one, and repetition multiplies that: `a{100}` takes about 100", maxPatternSize)},
 		{"CA file", fmt.Sprintf("%d MiB", probe.MaxCA>>20), "the largest file that satld accepts. It reads the file again for each probe"},

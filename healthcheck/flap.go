@@ -7,15 +7,11 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"satld/healthcheck/internal/judge"
 )
 
 // Thresholds for warnings of flapping. A dip is a streak of failures that ended with
 // a pass.
 const (
-	// MaxDips is how many dips of a container are kept.
-	MaxDips      = judge.MaxDips
 	flapDips     = 3 // dips within flapWindow
 	flapFailures = 3 // replacements within flapWindow, if no budget ends them
 	flapWindow   = 10 * time.Minute

@@ -19,8 +19,6 @@ import (
 
 // Options configure a Monitor. Every field may be zero.
 type Options struct {
-	Slots      int                   // Exec probes being started at a time; 0 is DefaultSlots
-	LightSlots int                   // other probes being started at a time; 0 is DefaultLightSlots
 	Logger     *slog.Logger          // nil is slog.Default()
 	Registerer prometheus.Registerer // nil registers no metrics
 
@@ -70,8 +68,8 @@ func (m *Monitor) laneFor(t *track, now time.Time) *lane {
 // NewMonitor returns a monitor that watches nothing yet.
 func NewMonitor(o Options) *Monitor {
 	m := &Monitor{
-		execs:    newLane(cmp.Or(max(o.Slots, 0), DefaultSlots)),
-		lights:   newLane(cmp.Or(max(o.LightSlots, 0), DefaultLightSlots)),
+		execs:    newLane(DefaultSlots),
+		lights:   newLane(DefaultLightSlots),
 		log:      cmp.Or(o.Logger, slog.Default()),
 		probed:   o.Probed,
 		registry: make(map[string]*watched),

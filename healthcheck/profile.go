@@ -40,9 +40,6 @@ const (
 	// waits only for the time left, but never less than GateMinTimeout.
 	GateTimeout    = judge.GateTimeout
 	GateMinTimeout = judge.GateMinTimeout
-	// GateRun is how many equal client errors in a row end a gate early, if they
-	// come from the task itself.
-	GateRun = judge.GateRun
 )
 
 // defaultPass is what passes an HTTP probe in every profile but gate.

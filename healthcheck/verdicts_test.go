@@ -184,7 +184,7 @@ func TestFoldProperties(t *testing.T) {
 			if n := len(h.Log); n > MaxLog || n == 0 || h.Log[n-1] != r {
 				t.Fatalf("log %+v", h.Log)
 			}
-			if kept := dips[max(0, len(dips)-MaxDips):]; !slices.Equal(h.Run.Dips, kept) {
+			if kept := dips[max(0, len(dips)-judge.MaxDips):]; !slices.Equal(h.Run.Dips, kept) {
 				t.Fatalf("dips %v, want %v", h.Run.Dips, kept)
 			}
 			if !reflect.DeepEqual(log, slices.Clone(was.Log)) {

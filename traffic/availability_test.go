@@ -32,7 +32,7 @@ func TestAvailability(t *testing.T) {
 	if err := table.Put(t.Context(), here); err != nil {
 		t.Fatal(err)
 	}
-	if len(table.FailOpen()) != 1 {
+	if len(openServices(table)) != 1 {
 		t.Error("a task that this node cannot reach keeps its service from failing open")
 	}
 	silent := there

@@ -127,11 +127,3 @@ func (t *Table) Choice(containerID string) (c condition.Choice, known bool) {
 	}
 	return r.choice, true
 }
-
-// Ejected reports whether a task of this node is ejected.
-func (t *Table) Ejected(containerID string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	r := t.local[containerID]
-	return r != nil && r.choice.Reason == condition.ReasonEjected
-}

@@ -58,7 +58,9 @@ func TestEjection(t *testing.T) {
 			})
 			named, _ := tab.Lookup(netip.Addr{}, "web")
 			standby, _ := tab.Snapshot().Table().Lookup(netip.Addr{}, "web")
-			if !slices.Equal(pool, want) || !slices.Equal(named, want) || !slices.Equal(standby, want) || tab.Ejected(step.own.ContainerID) == slices.Contains(want, addr(2)) {
+			own, _ := tab.Choice(step.own.ContainerID)
+			ejected := own.Reason == condition.ReasonEjected
+			if !slices.Equal(pool, want) || !slices.Equal(named, want) || !slices.Equal(standby, want) || ejected == slices.Contains(want, addr(2)) {
 				t.Errorf("%s: pool %v, name %v, in a snapshot %v; want %v", step.name, pool, named, standby, want)
 			}
 		}

@@ -5,6 +5,7 @@ package traffic
 import (
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -227,18 +228,25 @@ func TestSubnetsFollow(t *testing.T) {
 	}, func(c *Config) { c.Subnets = func() []redirect.Subnet { return subnets } })
 }
 
+// openServices returns the IDs of the services that the table's status shows as failing open, sorted.
+func openServices(t *Table) []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Sorted(maps.Keys(t.catalogue.open()))
+}
+
 func TestFailOpenIsSeen(t *testing.T) {
 	f := &fakeFilter{}
 	bubble(t, f, func(t *testing.T, tab *Table) {
 		must(t, tab.Put(t.Context(), task(2, serving, failOpen)))
 		must(t, tab.Put(t.Context(), task(2, unhealthy, failOpen)))
 		synctest.Wait()
-		if got := tab.FailOpen(); !slices.Equal(got, []string{"s-web"}) || f.endpoints() != "10.88.0.2" {
+		if got := openServices(tab); !slices.Equal(got, []string{"s-web"}) || f.endpoints() != "10.88.0.2" {
 			t.Errorf("%v, %q", got, f.endpoints())
 		}
 		// A container that is about to stop does not fail open.
 		must(t, tab.Withdraw(t.Context(), "container000002"))
-		if got := tab.FailOpen(); len(got) > 0 || f.endpoints() != "" {
+		if got := openServices(tab); len(got) > 0 || f.endpoints() != "" {
 			t.Errorf("draining: %v, %q", got, f.endpoints())
 		}
 	})

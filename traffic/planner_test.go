@@ -229,7 +229,7 @@ func TestCatalogueAgreesWithScan(t *testing.T) {
 		s := newSteppedTable(false)
 		for range 30 {
 			s.change(t)
-			if got, want := s.FailOpen(), failingOpen(pickAll(s.standings())); !slices.Equal(got, want) {
+			if got, want := openServices(s.Table), failingOpen(pickAll(s.standings())); !slices.Equal(got, want) {
 				t.Fatalf("%v fail open, want %v", got, want)
 			}
 			name := rapid.SampledFrom([]string{"a", "b", "db", "tasks.a", "tasks.db", "canary.b", "canary.db", "a.1", "box-c1", "c7-with-a-lo"}).Draw(t, "name")

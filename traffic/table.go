@@ -368,13 +368,6 @@ func (t *Table) Backends() []Backend { return sorted(t.records(), (*record).deci
 // Pools returns the pools as they should be now.
 func (t *Table) Pools() []redirect.Pool { return planPools(t.records(), nil) }
 
-// FailOpen returns the IDs of the services that fail open now, sorted.
-func (t *Table) FailOpen() []string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return slices.Sorted(maps.Keys(t.catalogue.open()))
-}
-
 // Served reports whether a task of the service with that ID serves where this node can reach it. While
 // it waits for the backends of other nodes (Config.SettleRemote), it assumes that one does.
 func (t *Table) Served(serviceID string) bool {

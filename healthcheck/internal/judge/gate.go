@@ -16,7 +16,7 @@ const (
 	GateBound      = 180 * time.Second
 	GateTimeout    = 10 * time.Second
 	GateMinTimeout = time.Second
-	GateRun        = 20
+	GateRun        = 20 // equal client errors in a row end a gate early, if they come from the task itself
 )
 
 // Gate is the state of a start in the profile gate.
