@@ -15,6 +15,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/objects"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/facts"
 	"satld/internal/model/replica"
 	"satld/internal/model/revision"
@@ -27,7 +28,7 @@ import (
 // anonymousVolumeWarnings warns if a service of a stack has volumes without a name that it does not keep. Docker Compose
 // passes these on to the next container, so a file may rely on them. ofImage are the image's volumes, if they are known.
 func anonymousVolumeWarnings(spec *swarm.ServiceSpec, ofImage map[string]struct{}) []string {
-	if spec.Labels[stackLabel] == "" || traits.RequestLifetime(spec).IsJob() {
+	if spec.Labels[dockerlabel.Stack] == "" || traits.RequestLifetime(spec).IsJob() {
 		return nil
 	}
 	d := traits.Describe(traits.FromRequest(spec), traits.Seen{ImageVolumes: slices.Collect(maps.Keys(ofImage))})

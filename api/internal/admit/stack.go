@@ -23,9 +23,6 @@ import (
 	"satld/orchestrator"
 )
 
-// stackLabel is the label that `stack deploy` sets to the stack's name.
-const stackLabel = dockerlabel.Stack
-
 // keyError is an error about one key of a service in a Compose file.
 type keyError struct {
 	error

@@ -25,6 +25,7 @@ import (
 
 	"satld/api/satl"
 	"satld/internal/host/display"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/util/escape"
 )
 
@@ -101,7 +102,7 @@ type Plan struct {
 
 // Filter selects the objects of a stack.
 func Filter(stack string) filters.Args {
-	return filters.NewArgs(filters.Arg("label", convert.LabelNamespace+"="+stack))
+	return filters.NewArgs(filters.Arg("label", dockerlabel.Stack+"="+stack))
 }
 
 // NewPlan has the daemon check a stack, and finds what must change. It may pull images, but writes nothing else.
