@@ -71,11 +71,12 @@ func TestVariablesInEveryEncoding(t *testing.T) {
 }
 
 func TestFilesThatAreNotUTF8(t *testing.T) {
-	const web = "services: {web: {image: app, environment: [A], env_file: [a.env, {path: raw.env, format: raw}], label_file: labels}}\n"
+	const web = "{include: [more.yaml], services: {web: {image: app, environment: [A], env_file: [a.env, {path: raw.env, format: raw}], label_file: labels}}}\n"
 	for name, text := range map[string]string{
 		"compose.yaml": web + "# \xe9\n", ".env": "B=1\nA=s\xe9cret\n", "a.env": "B=1\nC=s\xe9cret\n", "raw.env": "B=1\nD\x00=\x00", "labels": "b=1\nc=\xe9\n",
+		"more.yaml": "services: {}\n# \xe9\n",
 	} {
-		project := files{"compose.yaml": web, ".env": "", "a.env": "", "raw.env": "", "labels": ""}
+		project := files{"compose.yaml": web, "more.yaml": "services: {}", ".env": "", "a.env": "", "raw.env": "", "labels": ""}
 		project[name] = text
 		_, _, err := load(t, Options{}, project)
 		if err == nil || !strings.Contains(err.Error(), name+": line 2 ") || strings.Contains(err.Error(), "cret") {

@@ -39,7 +39,7 @@ type file struct {
 	text      []byte
 	parsed    bool
 	documents []*yaml.Node
-	err       error // of the parser
+	err       error // of the decoder or the parser
 }
 
 // Add adds a file as the user wrote it. It overrides the earlier ones.
@@ -50,7 +50,7 @@ func (f *Files) Add(name string, text []byte) {
 
 // roots returns the documents of a file.
 func (f *file) roots() (roots []node) {
-	if !f.parsed {
+	if !f.parsed && f.err == nil {
 		f.documents, f.err = parse(f.text)
 		f.parsed = true
 	}
@@ -135,13 +135,11 @@ func (f *Files) open(n node) []node {
 		return nil
 	}
 	data, err := os.ReadFile(name)
-	if err == nil {
-		data, err = textfile.Decode(data)
-	}
 	if err != nil {
 		return nil
 	}
-	opened := &file{name: name, dir: filepath.Dir(name), text: data}
+	opened := &file{name: name, dir: filepath.Dir(name)}
+	opened.text, opened.err = textfile.Decode(data)
 	f.read = append(f.read, opened)
 	return opened.roots()
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/schema"
 	"github.com/compose-spec/compose-go/v2/tree"
 	"go.yaml.in/yaml/v4"
+
+	"satld/internal/util/textfile"
 )
 
 // syntaxError describes the first file that is not YAML. It returns "" if all are, or if the parser names no line.
@@ -21,6 +23,9 @@ func (f *Files) syntaxError() string {
 	for _, one := range f.read {
 		if one.err == nil {
 			continue
+		}
+		if errors.Is(one.err, textfile.ErrEncoding) {
+			return one.shortName() + ": " + one.err.Error()
 		}
 		if i := slices.IndexFunc(one.lines(), func(line string) bool { return strings.HasPrefix(line, "<<<<<<< ") }); i >= 0 {
 			return one.at(i+1) + ": a merge conflict begins on this line: keep one of its two versions, and remove the markers <<<<<<<, ======= and >>>>>>>"
