@@ -29,8 +29,6 @@ func (f *filteredTraffic) Flush(context.Context) error {
 	return nil
 }
 
-func (f *filteredTraffic) Health() error { return nil }
-
 // When ConfirmTraffic returns, the packet filters of a manager and of a worker without tasks
 // hold a task's stage. Nodes that are gone do not delay it.
 func TestConfirmTraffic(t *testing.T) {

@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -17,6 +18,7 @@ import (
 
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
+	"satld/internal/model/condition"
 	"satld/traffic"
 )
 
@@ -27,7 +29,7 @@ type fakeTraffic struct {
 	own     []traffic.Backend
 	changed chan struct{}
 	remote  []traffic.Backend
-	set     chan struct{} // closed at the next SetRemote
+	set     chan struct{} // closed when remote changes
 }
 
 func newFakeTraffic() *fakeTraffic {
@@ -41,12 +43,33 @@ func (f *fakeTraffic) LocalBackends() ([]traffic.Backend, <-chan struct{}) {
 }
 
 func (f *fakeTraffic) SetRemote(backends []traffic.Backend) {
+	f.editRemote(func([]traffic.Backend) []traffic.Backend { return backends })
+}
+
+func (f *fakeTraffic) UpdateRemote(changed []traffic.Backend, gone []string) {
+	replaced := slices.Clone(gone)
+	for _, b := range changed {
+		replaced = append(replaced, b.ContainerID)
+	}
+	f.editRemote(func(remote []traffic.Backend) []traffic.Backend {
+		return append(slices.DeleteFunc(remote, func(b traffic.Backend) bool { return slices.Contains(replaced, b.ContainerID) }), changed...)
+	})
+}
+
+// editRemote changes a copy of the backends of other nodes.
+func (f *fakeTraffic) editRemote(edit func([]traffic.Backend) []traffic.Backend) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.remote = backends
+	f.remote = edit(slices.Clone(f.remote))
 	close(f.set)
 	f.set = make(chan struct{})
 }
+
+func (*fakeTraffic) Choice(string) (condition.Choice, bool)   { return condition.Choice{}, true }
+func (*fakeTraffic) SetRelays([]traffic.Relay)                {}
+func (*fakeTraffic) Flush(context.Context) error              { return nil }
+func (*fakeTraffic) FlushPorts(context.Context, string) error { return nil }
+func (*fakeTraffic) Health() error                            { return nil }
 
 // setServing changes the state of the node's own task.
 func (f *fakeTraffic) setServing(taskID string, serving bool) {
@@ -63,7 +86,9 @@ func (f *fakeTraffic) awaitRemote(taskID string, serving bool, within time.Durat
 	deadline := time.After(within)
 	for {
 		f.mu.Lock()
-		found := slices.ContainsFunc(f.remote, func(b traffic.Backend) bool { return b.TaskID == taskID && (b.Serving && !b.LastResort) == serving })
+		found := slices.ContainsFunc(f.remote, func(b traffic.Backend) bool {
+			return b.TaskID == taskID && (b.Serving && !b.Standing().Reach.Silent()) == serving
+		})
 		set := f.set
 		f.mu.Unlock()
 		if found {

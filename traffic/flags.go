@@ -4,8 +4,8 @@ package traffic
 
 import "satld/internal/model/condition"
 
-// Earlier releases, and programs that were written for them, know a backend's state as flags. Only this
-// file reads and writes those; all other code uses a condition.Standing or a condition.Choice.
+// Nodes exchange a backend's state as flags. Only this file reads and writes those; all other code uses a
+// condition.Standing or a condition.Choice.
 
 // detail is the part of a standing that the flags cannot express.
 type detail struct {
@@ -97,15 +97,6 @@ func (b Backend) Decided(c condition.Choice) Backend {
 	b = b.With(s)
 	b.Ejected, b.LastResort, b.Lost = c.Reason == condition.ReasonEjected, c.LastResort(), c.Lost()
 	return b
-}
-
-// Decide returns the backends with the choices of condition.Pick in their flags.
-func Decide(backends []Backend) []Backend {
-	decided := make([]Backend, len(backends))
-	for i, r := range pickAll(backends) {
-		decided[i] = r.decided()
-	}
-	return decided
 }
 
 func (r *record) decided() Backend { return r.Decided(r.choice) }

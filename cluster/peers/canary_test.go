@@ -29,7 +29,7 @@ func TestJudgeCanaries(t *testing.T) {
 		if c.reported != "" {
 			report.Tasks = map[string]State{"t": c.reported}
 		}
-		if b, _ := Judge(DefaultSettings(), Peer{ID: "a"}, Observation{}.Receive(report), canary); b.Serving != c.serving || b.Fit != c.fit || b.Unhealthy {
+		if b, _ := beside(t, DefaultSettings(), Peer{ID: "a"}, Observation{}.Receive(report), canary); b.Serving != c.serving || b.Fit != c.fit || b.Unhealthy {
 			t.Errorf("%s: %+v", c.name, b)
 		}
 	}

@@ -131,7 +131,7 @@ func TestStages(t *testing.T) {
 		{"down", true, withdrawn.Missed(), traffic.Ended},
 	} {
 		for _, s := range []Settings{on, off} {
-			if b, _ := Judge(s, Peer{Down: c.down}, c.o, task("a", "t", true)); b.Stage != c.stage || b.Serving {
+			if b, _ := beside(t, s, Peer{Down: c.down}, c.o, task("a", "t", true)); b.Stage != c.stage || b.Serving {
 				t.Errorf("%s, gating %t: stage %q, serving %t", c.name, s.Enabled, b.Stage, b.Serving)
 			}
 		}
@@ -171,14 +171,14 @@ func TestKeepReported(t *testing.T) {
 // must not keep it out of traffic: its predecessor is about to be stopped.
 func TestStoreOvertakesReport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{view: View{Peers: []Peer{{ID: "a", Addr: "a:1"}}, Tasks: []Task{task("a", "t", false)}}}
+		w := &world{peers: []Peer{{ID: "a", Addr: "a:1"}}, tasks: []Task{task("a", "t", false)}}
 		o := w.observer(DefaultSettings())
 		answers := make(chan Report)
 		o.Ask = func(context.Context, Peer) (Report, error) { return <-answers, nil }
 		out := Report{Boot: "b", Seq: 1, Tasks: map[string]State{"t": Out}}
 		go o.Run(t.Context())
 		synctest.Wait()
-		w.set(func() { w.view.Tasks = []Task{task("a", "t", true)} })
+		w.set(func() { w.tasks = []Task{task("a", "t", true)} })
 		synctest.Wait()
 		begun := time.Now()
 		answers <- out

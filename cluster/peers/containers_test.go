@@ -64,7 +64,7 @@ func TestKeepContainers(t *testing.T) {
 		change := Page{Nodes: []Peer{c.node}}.Items()
 		keepContainers(change, earlier.Items())
 		var v verdicts
-		v.init(DefaultSettings(), "self", false)
+		v.init(DefaultSettings(), "self")
 		v.apply(change)
 		if got := v.update(func(*observed) {}).Changed; len(got) != c.want {
 			t.Errorf("%s: %+v", name, got)

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"satld/internal/util/loop"
-	"satld/traffic"
 )
 
 // machine is what may be wrong with a node of a simulated cluster.
@@ -310,15 +309,12 @@ func TestWatchingScales(t *testing.T) {
 // A suspected task gets traffic again as soon as it is the last one that serves.
 func TestSuspectIsLastResort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{view: View{Peers: []Peer{{ID: "a"}}, Tasks: []Task{task("a", "t", true)}}}
-		table := traffic.New(traffic.Config{Logger: quiet})
+		w := &world{peers: []Peer{{ID: "a"}}, tasks: []Task{task("a", "t", true)}}
 		o := w.observer(DefaultSettings())
-		o.Own, o.Suspects = table.LocalBackends, func() (map[string]bool, <-chan struct{}) { return map[string]bool{"a": true}, nil }
+		o.Suspects = func() (map[string]bool, <-chan struct{}) { return map[string]bool{"a": true}, nil }
 		go o.Run(t.Context())
 		for _, serving := range []bool{true, false, true} {
-			if err := table.Put(t.Context(), task("here", "own", serving).Backend); err != nil {
-				t.Fatal(err)
-			}
+			w.putOwn(t, serving)
 			synctest.Wait()
 			if w.serves("t") == serving || !o.Unreachable("a") {
 				t.Errorf("own task serves: %t; the suspected one: %t, %s", serving, w.serves("t"), o.Verdict("t"))
@@ -330,27 +326,24 @@ func TestSuspectIsLastResort(t *testing.T) {
 // Connections to a node that is down are reset while its machine is away, but not after it has returned without its daemon.
 func TestReturnedMachineIsNotLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{view: View{Peers: []Peer{{ID: "a", Addr: "a:1"}}, Tasks: []Task{task("a", "t", true)}}, err: context.DeadlineExceeded}
+		w := &world{peers: []Peer{{ID: "a", Addr: "a:1"}}, tasks: []Task{task("a", "t", true)}, err: context.DeadlineExceeded}
 		o := w.observer(DefaultSettings())
-		away, lost := true, false
-		o.Own = func() ([]traffic.Backend, <-chan struct{}) {
-			return []traffic.Backend{task("here", "own", true).Backend}, nil
-		}
+		w.putOwn(t, true)
+		away, lost := true, func() bool { return w.backend("t").Lost }
 		o.Suspects = func() (map[string]bool, <-chan struct{}) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			return map[string]bool{"a": away}, w.changed
 		}
-		o.OnChange = func(backends []traffic.Backend, _ map[string]Report) { lost = backends[0].Lost }
 		go o.Run(t.Context())
 		synctest.Wait()
-		w.set(func() { w.view.Peers = []Peer{{ID: "a", Addr: "a:1", Down: true}} })
-		if synctest.Wait(); !lost || o.Verdict("t") != NodeDown {
-			t.Errorf("while it is away: lost %t, %s", lost, o.Verdict("t"))
+		w.set(func() { w.peers = []Peer{{ID: "a", Addr: "a:1", Down: true}} })
+		if synctest.Wait(); !lost() || o.Verdict("t") != NodeDown {
+			t.Errorf("while it is away: lost %t, %s", lost(), o.Verdict("t"))
 		}
 		w.set(func() { away = false })
-		if synctest.Wait(); lost || o.Verdict("t") != NodeDown {
-			t.Errorf("after its return: lost %t, %s", lost, o.Verdict("t"))
+		if synctest.Wait(); lost() || o.Verdict("t") != NodeDown {
+			t.Errorf("after its return: lost %t, %s", lost(), o.Verdict("t"))
 		}
 	})
 }

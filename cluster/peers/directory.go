@@ -107,10 +107,6 @@ type logged struct {
 func (d *Directory) Update(change Items) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.update(change)
-}
-
-func (d *Directory) update(change Items) {
 	if d.items == nil {
 		d.items, d.latest, d.answers = make(Items), make(map[Key]*logged), rate.NewLimiter(answerRate, answerRate)
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"reflect"
 	"strings"
@@ -37,7 +38,7 @@ func TestFollowerHasWholeVersions(t *testing.T) {
 					stored.Set(Key{KindService, id}, v)
 				}
 				for _, d := range managers {
-					d.Set(stored.Page())
+					d.Update(maps.Clone(stored).Replacing(d.items))
 				}
 			}
 			f := &Follower{

@@ -24,7 +24,7 @@ func TestListenersReachOtherNodes(t *testing.T) {
 	}
 	table.SetListeners(stopping.Backend.ContainerID, listeners)
 	after, _ := reports.Current(table.LocalBackends)
-	b, _ := Judge(DefaultSettings(), Peer{ID: "a"}, Observation{}.Receive(after), stopping)
+	b, _ := beside(t, DefaultSettings(), Peer{ID: "a"}, Observation{}.Receive(after), stopping)
 	if !reports.urgent(after, before) || !slices.Equal(b.Listens, []uint16{18080}) {
 		t.Errorf("the report %+v gives the ports %v", after, b.Listens)
 	}

@@ -6,8 +6,6 @@ import (
 	"context"
 	"log/slog"
 	"sync"
-
-	"satld/traffic"
 )
 
 // Observer watches the other nodes and judges their tasks. An event costs as much as the tasks of
@@ -32,21 +30,6 @@ type Observer struct {
 	// traffic.Table, which picks the endpoints.
 	OnJudged func(Update)
 	Log      *slog.Logger
-
-	// OnUpdate takes the place of OnJudged for a reader that needs the flags of traffic.Decide.
-	OnUpdate func(Update)
-	// Own returns this node's backends for that, and a channel that is closed when they change; optional.
-	Own func() ([]traffic.Backend, <-chan struct{})
-
-	// View returns the current view, and a channel that is closed when there may be a new one.
-	//
-	// Deprecated: use Changes. With View, each event costs as much as all tasks.
-	View func() (v View, changed <-chan struct{})
-	// OnChange is OnUpdate for an Observer with a View. It gets the backends of all tasks on
-	// other nodes, and the last report of each node.
-	//
-	// Deprecated: use OnJudged.
-	OnChange func(backends []traffic.Backend, reports map[string]Report)
 
 	once     sync.Once
 	received chan receivedReport
@@ -115,7 +98,7 @@ func (o *Observer) contact(nodeID string) contact {
 func (o *Observer) Run(ctx context.Context) error {
 	o.init()
 	v := &o.verdicts
-	v.init(o.Settings, o.Self, o.Changes == nil)
+	v.init(o.Settings, o.Self)
 	v.absent = o.Absent
 	p := &polls{settings: o.Settings, ask: o.Ask, due: make(chan *observed), answers: make(chan answer)}
 	defer func() {
@@ -123,19 +106,11 @@ func (o *Observer) Run(ctx context.Context) error {
 			n.poll.stop()
 		}
 	}()
-	changes, onJudged := o.Changes, o.OnJudged
-	decider := newDecider(o)
-	if changes == nil {
-		changes, decider.onUpdate = o.wholeViews(decider)
-	}
-	if onJudged == nil {
-		onJudged = decider.update
-	}
 	var suspectsChanged, lossesChanged <-chan struct{} // nil until they are read
 	reported := make(map[string]Report)
 	var applied chan struct{}
 	for {
-		change, changed := changes(reported)
+		change, changed := o.Changes(reported)
 		clear(reported)
 		v.apply(change)
 		if suspectsChanged == nil && o.Suspects != nil {
@@ -150,7 +125,7 @@ func (o *Observer) Run(ctx context.Context) error {
 		}
 		u := v.update(func(n *observed) { p.schedule(ctx, n, v.watches(n)) })
 		u.Items = change
-		onJudged(u)
+		o.OnJudged(u)
 		if applied != nil {
 			close(applied)
 			applied = nil
@@ -160,7 +135,6 @@ func (o *Observer) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-		case <-decider.ownChanged:
 		case <-suspectsChanged:
 			suspectsChanged = nil
 		case <-lossesChanged:

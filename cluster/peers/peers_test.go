@@ -27,6 +27,17 @@ func task(node, id string, running bool) Task {
 	}}
 }
 
+// beside returns a task on another node as a table shows it, while a task of this node serves.
+func beside(t *testing.T, s Settings, p Peer, o Observation, other Task) (traffic.Backend, Verdict) {
+	t.Helper()
+	v := &verdicts{settings: s}
+	judged, verdict := v.judgeTask(&observed{peer: &p, seen: o}, other)
+	w := &world{table: traffic.New(traffic.Config{Logger: quiet})}
+	w.putOwn(t, true)
+	w.table.SetRemote([]traffic.Backend{judged})
+	return w.backend(judged.TaskID), verdict
+}
+
 func TestJudge(t *testing.T) {
 	s := DefaultSettings()
 	off := s
@@ -71,7 +82,7 @@ func TestJudge(t *testing.T) {
 		{"gating off, whatever is reported", off, node, missed(said(Out), 9), true, true, false, Ungated},
 		{"gating off, down", off, down, Observation{}, true, false, false, NodeDown},
 	} {
-		b, v := Judge(c.s, c.n, c.o, task("a", "t", c.running))
+		b, v := beside(t, c.s, c.n, c.o, task("a", "t", c.running))
 		if b.Serving != c.serving || b.Unhealthy != c.unhealthy || v != c.verdict {
 			t.Errorf("%s: serving %t, unhealthy %t, %s", c.name, b.Serving, b.Unhealthy, v)
 		}
@@ -163,15 +174,17 @@ func TestReportsInOrder(t *testing.T) {
 	wg.Wait()
 }
 
-// world is a fake peer, and the resulting backends.
+// world is a directory, a fake peer, and the table that gets their backends.
 type world struct {
+	table *traffic.Table
+
 	mu      sync.Mutex
-	view    View
+	peers   []Peer
+	tasks   []Task
 	changed chan struct{}
 	answer  Report
 	err     error
 	asked   []time.Time
-	serving map[string]bool
 }
 
 func (w *world) set(f func()) {
@@ -183,41 +196,72 @@ func (w *world) set(f func()) {
 }
 
 func (w *world) observer(s Settings) *Observer {
-	w.changed = make(chan struct{})
+	w.changed, w.table = make(chan struct{}), traffic.New(traffic.Config{Logger: quiet})
+	have := make(Items)
 	return &Observer{
 		Settings: s, Log: quiet,
-		View: func() (View, <-chan struct{}) { w.mu.Lock(); defer w.mu.Unlock(); return w.view, w.changed },
+		Changes: func(map[string]Report) (Items, <-chan struct{}) {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			change := itemsOf(w.peers, w.tasks).Replacing(have)
+			have.Apply(change)
+			return change, w.changed
+		},
 		Ask: func(context.Context, Peer) (Report, error) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			w.asked = append(w.asked, time.Now())
 			return w.answer, w.err
 		},
-		OnChange: func(backends []traffic.Backend, _ map[string]Report) {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			w.serving = map[string]bool{}
-			for _, b := range backends {
-				w.serving[b.TaskID] = b.Serving
-			}
-		},
+		OnJudged: func(u Update) { w.table.UpdateRemote(u.Changed, u.Gone) },
 	}
 }
 
-func (w *world) serves(id string) bool { w.mu.Lock(); defer w.mu.Unlock(); return w.serving[id] }
+// itemsOf returns a directory of nodes and tasks.
+func itemsOf(peers []Peer, tasks []Task) Items {
+	items := make(Items)
+	for _, p := range peers {
+		items[Key{KindNode, p.ID}] = Value{Node: &p}
+	}
+	for _, t := range tasks {
+		e := &Entry{NodeID: t.NodeID, Backend: t.Backend}
+		items[e.Key()] = Value{Entry: e}
+	}
+	return items
+}
+
+// putOwn gives this node a task of the same service.
+func (w *world) putOwn(t *testing.T, serving bool) {
+	t.Helper()
+	if err := w.table.Put(t.Context(), task("here", "own", serving).Backend); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// backend returns a task with the table's choice, or the zero value.
+func (w *world) backend(id string) traffic.Backend {
+	for _, b := range w.table.Backends() {
+		if b.TaskID == id {
+			return b
+		}
+	}
+	return traffic.Backend{}
+}
+
+func (w *world) serves(id string) bool { return w.backend(id).Serving }
 
 func TestObserver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		w := &world{view: View{Peers: []Peer{{ID: "a", Addr: "a:1"}}, Tasks: []Task{task("a", "t", true)}}}
+		w := &world{peers: []Peer{{ID: "a", Addr: "a:1"}}, tasks: []Task{task("a", "t", true)}}
 		w.answer = Report{Boot: "b", Seq: 1, Tasks: map[string]State{"t": Serving}}
 		o := w.observer(DefaultSettings())
 		go o.Run(ctx)
 		synctest.Wait()
 		begun := time.Now()
 		if !w.serves("t") || o.Verdict("t") != Passes || len(w.asked) != 1 {
-			t.Fatalf("at the start: %v, %q, asked %d times", w.serving, o.Verdict("t"), len(w.asked))
+			t.Fatalf("at the start: %v, %q, asked %d times", w.table.Backends(), o.Verdict("t"), len(w.asked))
 		}
 		// A report takes effect at once, long before the next request.
 		if err := o.Receive(ctx, "a", Report{Boot: "b", Seq: 2, Tasks: map[string]State{"t": Out}}); err != nil {
@@ -258,7 +302,7 @@ func TestObserver(t *testing.T) {
 			t.Error("an answer did not bring it back")
 		}
 		// A node that is Down is still asked.
-		w.set(func() { w.view.Peers = []Peer{{ID: "a", Addr: "a:1", Down: true}}; w.asked = nil })
+		w.set(func() { w.peers = []Peer{{ID: "a", Addr: "a:1", Down: true}}; w.asked = nil })
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if o.Verdict("t") != Passes || len(w.asked) == 0 {
@@ -275,7 +319,8 @@ func TestManyNodes(t *testing.T) {
 		defer cancel()
 		w := &world{}
 		for i := range 100 {
-			w.view.Peers = append(w.view.Peers, Peer{ID: string(rune('a' + i)), Addr: "x"})
+			id := string(rune('a' + i))
+			w.peers, w.tasks = append(w.peers, Peer{ID: id, Addr: "x"}), append(w.tasks, task(id, id, true))
 		}
 		o := w.observer(DefaultSettings())
 		var mu sync.Mutex
@@ -305,7 +350,7 @@ func TestGatingOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		w := &world{view: View{Peers: []Peer{{ID: "a", Addr: "a:1"}}, Tasks: []Task{task("a", "t", true)}}}
+		w := &world{peers: []Peer{{ID: "a", Addr: "a:1"}}, tasks: []Task{task("a", "t", true)}}
 		o := w.observer(Settings{Interval: time.Second})
 		go o.Run(ctx)
 		time.Sleep(time.Minute)

@@ -59,7 +59,6 @@ type observedTask struct {
 type verdicts struct {
 	settings Settings
 	self     string
-	watchAll bool // observe nodes without tasks too
 
 	nodes    map[string]*observed
 	tasks    map[string]*observedTask // by ID
@@ -81,11 +80,11 @@ type verdicts struct {
 	contacts map[string]contact // by node ID
 }
 
-func (v *verdicts) init(s Settings, self string, watchAll bool) {
+func (v *verdicts) init(s Settings, self string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.begun, v.suspects, v.losses = false, nil, nil
-	v.settings, v.self, v.watchAll = s, self, watchAll
+	v.settings, v.self = s, self
 	v.nodes, v.tasks, v.taskWith = map[string]*observed{}, map[string]*observedTask{}, map[string]*observedTask{}
 	v.nodesWith = groups[string, string]{}
 	v.final, v.contacts = map[string]Verdict{}, map[string]contact{}
@@ -113,7 +112,7 @@ func (v *verdicts) watches(n *observed) bool {
 	if n.peer != nil && n.peer.Down {
 		return len(n.tasks)+len(n.peer.Containers) > 0
 	}
-	return n.peer != nil && (len(n.tasks) > 0 || n.attached || n.doubted || v.watchAll)
+	return n.peer != nil && (len(n.tasks) > 0 || n.attached || n.doubted)
 }
 
 func (v *verdicts) lost(n *observed) bool { return n.peer != nil && lost(v.settings, *n.peer, n.seen) }

@@ -49,7 +49,7 @@ func TestUpdatesAgreeWithJudgingAll(t *testing.T) {
 		}
 		o := &Observer{Settings: DefaultSettings(), Log: quiet}
 		v := &o.verdicts
-		v.init(o.Settings, "self", false)
+		v.init(o.Settings, "self")
 		directory, table := make(Items), make(map[string]traffic.Backend)
 		set := func(k Key, value Value) {
 			directory.Set(k, value)

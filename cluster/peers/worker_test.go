@@ -6,11 +6,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"satld/traffic"
 )
 
 // A worker gets another node's reports through a manager, at once, and also asks
@@ -26,22 +25,20 @@ func TestWorkerAsks(t *testing.T) {
 		manager := &Directory{Boot: "m"}
 		page := func(said Report, down bool) {
 			nodes := []Peer{{ID: "a", Addr: "a:1", Down: down, Forwarded: said}, {ID: "here", Addr: "h:1"}, {ID: "idle", Addr: "i:1"}}
-			manager.Set(Page{Nodes: nodes, Entries: []Entry{
-				{NodeID: "a", Host: "a"}, // a node's own addresses
-				{NodeID: "a", Host: "a", Backend: task("a", "t", true).Backend},
-				{NodeID: "here", Host: "h", Backend: task("here", "own", true).Backend},
-			}})
+			addresses := Task{NodeID: "a"} // a node's own
+			manager.Update(itemsOf(nodes, []Task{addresses, task("a", "t", true), task("here", "own", true)}))
 			synctest.Wait()
 		}
 		w := &world{answer: report(1, Serving)}
 		o := w.observer(DefaultSettings())
-		o.Own = func() ([]traffic.Backend, <-chan struct{}) {
-			return []traffic.Backend{task("here", "own", true).Backend}, nil
-		}
-		var latest LatestPage
-		o.View = func() (View, <-chan struct{}) {
-			p, changed := latest.Get()
-			return p.View("here"), changed
+		w.putOwn(t, true)
+		unread := make(Items)
+		o.Self = "here"
+		o.Changes = func(map[string]Report) (change Items, changed <-chan struct{}) {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			change, unread = unread, make(Items)
+			return change, w.changed
 		}
 		asked := map[string]int{}
 		ask := o.Ask
@@ -49,15 +46,17 @@ func TestWorkerAsks(t *testing.T) {
 			w.set(func() { asked[p.Addr]++ })
 			return ask(ctx, p)
 		}
-		have := make(Items)
 		f := &Follower{
 			Log:      quiet,
 			Select:   func(...string) (string, error) { return "m", nil },
-			OnChange: func(change Items) { have.Apply(change); latest.Set(have.Page()) },
+			OnChange: func(change Items) { w.set(func() { maps.Copy(unread, change) }) },
 			Ask: func(ctx context.Context, _ string, r Request) (part Part[Item], err error) {
-				sent, readErr := manager.ReadAfter(ctx, r.After)
+				sent, err := manager.ReadAfter(ctx, r.After)
+				if err != nil {
+					return part, err
+				}
 				body, err := Encode(sent)
-				return part, errors.Join(readErr, err, json.Unmarshal(body, &part))
+				return part, errors.Join(err, json.Unmarshal(body, &part))
 			},
 		}
 		page(report(1, Serving), false)
@@ -66,8 +65,8 @@ func TestWorkerAsks(t *testing.T) {
 		go o.Run(ctx)
 		synctest.Wait()
 		begun := time.Now()
-		if len(w.serving) != 1 || !w.serves("t") || o.Verdict("t") != Passes || len(asked) != 1 || asked["a:1"] != 1 {
-			t.Fatalf("at the start: serving %v, %q, asked %v", w.serving, o.Verdict("t"), asked)
+		if len(w.table.Backends()) != 2 || !w.serves("t") || o.Verdict("t") != Passes || len(asked) != 1 || asked["a:1"] != 1 {
+			t.Fatalf("at the start: serving %v, %q, asked %v", w.table.Backends(), o.Verdict("t"), asked)
 		}
 		page(report(2, Out), false)
 		if w.serves("t") || time.Since(begun) != 0 {

@@ -34,13 +34,6 @@ const (
 	relaysFile = "relays.json"
 )
 
-// relayTable is implemented by a Table that can relay addresses.
-type relayTable interface {
-	SetRelays([]traffic.Relay)
-}
-
-var _ relayTable = (*traffic.Table)(nil)
-
 // absences follows the absent nodes: those whose machine runs, but whose daemon confirms nothing. Their packet filters
 // keep the tasks that this node had when they went away, so this node relays the addresses of those.
 type absences struct {
@@ -134,10 +127,6 @@ func (a *absences) expire(owners map[netip.Addr]string, now time.Time) {
 
 // setAbsent records whether some nodes are absent, and brings the table up to date.
 func (t *Exchange) setAbsent(absent map[string]bool) {
-	table, ok := t.Table.(relayTable)
-	if !ok {
-		return
-	}
 	a, now := &t.absences, time.Now()
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -156,7 +145,7 @@ func (t *Exchange) setAbsent(absent map[string]bool) {
 	for _, r := range a.relays {
 		relays = append(relays, r.Relay)
 	}
-	if table.SetRelays(relays); a.dirty {
+	if t.Table.SetRelays(relays); a.dirty {
 		loop.Nudge(a.changed)
 	}
 }

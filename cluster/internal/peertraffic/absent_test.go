@@ -27,6 +27,7 @@ import (
 
 // relaying is a node, and its connections to the node "a".
 type relaying struct {
+	Table
 	Conns
 	rpc.Sockets
 	t        *testing.T
@@ -94,8 +95,6 @@ func (r *relaying) expect(when string, after time.Duration, want ...byte) {
 		r.t.Errorf("%s: relays %v, want %v", when, r.relayed, want)
 	}
 }
-
-func (r *relaying) SetRemote([]traffic.Backend) {}
 
 func (r *relaying) LocalBackends() ([]traffic.Backend, <-chan struct{}) {
 	r.mu.Lock()

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"runtime"
 	"slices"
@@ -26,6 +27,7 @@ import (
 
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
+	"satld/internal/model/condition"
 	"satld/internal/util/loop"
 	"satld/traffic"
 )
@@ -134,18 +136,38 @@ func (n *simulatedNode) setServing(taskID string, serving bool) {
 	n.changed.Notify()
 }
 
-func (n *simulatedNode) serves(taskID string) bool { return n.backend(taskID).Serving }
+func (n *simulatedNode) serves(taskID string) bool {
+	c, known := n.choices()[taskID]
+	return known && c.Serves()
+}
 
-// backend returns what the node knows of another one's task, or the zero value.
-func (n *simulatedNode) backend(taskID string) traffic.Backend {
+// choices returns what a table picks from the tasks of other nodes, by their IDs.
+func (n *simulatedNode) choices() map[string]condition.Choice {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, b := range n.remote {
-		if b.TaskID == taskID {
-			return b
+	services := make(map[string][]condition.Candidate)
+	for _, b := range slices.AppendSeq(slices.Clone(n.own), maps.Values(n.remote)) {
+		services[b.ServiceID] = append(services[b.ServiceID], condition.Candidate{Standing: b.Standing(), ID: b.TaskID, FailOpen: b.FailOpen, Member: inNetworks(b.Endpoints)})
+	}
+	choices := make(map[string]condition.Choice)
+	for _, tasks := range services {
+		for i, c := range condition.Pick(tasks) {
+			choices[tasks[i].ID] = c
 		}
 	}
-	return traffic.Backend{}
+	for _, b := range n.own {
+		delete(choices, b.TaskID)
+	}
+	return choices
+}
+
+type inNetworks []traffic.Endpoint
+
+func (endpoints inNetworks) Pools() (pools []condition.Pool) {
+	for _, e := range endpoints {
+		pools = append(pools, condition.Pool{NetworkID: e.NetworkID})
+	}
+	return pools
 }
 
 func (n *simulatedNode) LocalBackends() ([]traffic.Backend, <-chan struct{}) {
@@ -167,6 +189,12 @@ func (n *simulatedNode) UpdateRemote(changed []traffic.Backend, gone []string) {
 		n.remote[b.ContainerID] = b
 	}
 }
+
+func (*simulatedNode) Choice(string) (condition.Choice, bool)   { return condition.Choice{}, true }
+func (*simulatedNode) SetRelays([]traffic.Relay)                {}
+func (*simulatedNode) Flush(context.Context) error              { return nil }
+func (*simulatedNode) FlushPorts(context.Context, string) error { return nil }
+func (*simulatedNode) Health() error                            { return nil }
 
 func (n *simulatedNode) KeepNodes([]peers.Peer) {}
 

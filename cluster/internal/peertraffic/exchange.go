@@ -42,14 +42,18 @@ type Table interface {
 	LocalBackends() ([]traffic.Backend, <-chan struct{})
 	// SetRemote replaces the backends on other nodes.
 	SetRemote(backends []traffic.Backend)
+	// UpdateRemote is SetRemote for a difference.
+	UpdateRemote(changed []traffic.Backend, gone []string)
+	// Choice returns whether a container gets traffic, and why.
+	Choice(containerID string) (c condition.Choice, known bool)
+	// SetRelays replaces the addresses that this node serves for absent nodes.
+	SetRelays([]traffic.Relay)
+	// Flush waits until the packet filter holds the table. Health returns why it does not.
+	Flush(ctx context.Context) error
+	Health() error
+	// FlushPorts also waits for a container's long range of ports, which changes after the packet filter.
+	FlushPorts(ctx context.Context, containerID string) error
 }
-
-// picker is implemented by a Table that picks the endpoints itself, as the daemon's does.
-type picker interface {
-	Choice(containerID string) (condition.Choice, bool)
-}
-
-var _ picker = (*traffic.Table)(nil)
 
 // Conns are the connections to other nodes. *rpc.Conns implements it.
 type Conns interface {
@@ -140,12 +144,7 @@ func (t *Exchange) Run(ctx context.Context, loaded <-chan struct{}) error {
 		<-ctx.Done()
 		return nil
 	}
-	t.Observer.Suspects = t.detector.Suspects
-	if _, picks := t.Table.(picker); picks {
-		t.Observer.OnJudged = t.apply
-	} else {
-		t.Observer.OnUpdate, t.Observer.Own = t.apply, t.Table.LocalBackends
-	}
+	t.Observer.Suspects, t.Observer.OnJudged = t.detector.Suspects, t.apply
 	t.Reports.SetNeeded(t.needed)
 	t.restoreRelays()
 	t.loadSaved()
@@ -295,22 +294,6 @@ func (t *Exchange) checkNode(_ context.Context, _, nodeID string) error {
 	return nil
 }
 
-// flusher is implemented by a Traffic that has a packet filter to wait for.
-type flusher interface {
-	Flush(ctx context.Context) error
-	Health() error
-}
-
-// portFlusher is implemented by a Traffic that changes a long range of ports after its packet filter.
-type portFlusher interface {
-	FlushPorts(ctx context.Context, containerID string) error
-}
-
-var (
-	_ flusher     = (*traffic.Table)(nil)
-	_ portFlusher = (*traffic.Table)(nil)
-)
-
 // brokenFilterWait is how long a receipt waits for a packet filter that fails, and is not just slow.
 // Such a node would otherwise hold up every stop in the cluster.
 const brokenFilterWait = 10 * time.Second
@@ -347,23 +330,20 @@ func (t *Exchange) applyReport(ctx context.Context, caller string, r peers.Repor
 		return peers.Receipt{}, err
 	}
 	receipt, err := t.receipt(ctx, r)
-	if table, ok := t.Table.(portFlusher); ok && err == nil {
-		err = flushStopping(ctx, table, r)
+	if err != nil {
+		return receipt, err
 	}
-	return receipt, err
+	return receipt, flushStopping(ctx, t.Table, r)
 }
 
 // receipt returns the receipt for a report that the table has, once the packet filter holds it.
-func (t *Exchange) receipt(ctx context.Context, r peers.Report) (receipt peers.Receipt, err error) {
-	receipt = t.held.receipt(r)
-	if table, ok := t.Table.(flusher); ok {
-		err = flush(ctx, table)
-	}
-	return receipt, err
+func (t *Exchange) receipt(ctx context.Context, r peers.Report) (peers.Receipt, error) {
+	receipt := t.held.receipt(r)
+	return receipt, flush(ctx, t.Table)
 }
 
 // flushStopping waits until no port leads to a task that a report has withdrawn for its stop.
-func flushStopping(ctx context.Context, table portFlusher, r peers.Report) error {
+func flushStopping(ctx context.Context, table Table, r peers.Report) error {
 	ctx, cancel := context.WithTimeout(ctx, brokenFilterWait)
 	defer cancel()
 	for taskID := range r.Stages {
@@ -375,7 +355,7 @@ func flushStopping(ctx context.Context, table portFlusher, r peers.Report) error
 }
 
 // flush waits for a packet filter for as long as it works.
-func flush(ctx context.Context, table flusher) error {
+func flush(ctx context.Context, table Table) error {
 	for {
 		bounded, cancel := context.WithTimeout(ctx, brokenFilterWait)
 		err := table.Flush(bounded)

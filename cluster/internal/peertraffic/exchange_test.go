@@ -17,6 +17,7 @@ import (
 
 // slowFilter is a packet filter that is written after a minute.
 type slowFilter struct {
+	Table
 	written <-chan time.Time
 	problem error
 }
@@ -36,7 +37,7 @@ func TestFlushGivesUpOnBrokenFilter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for problem, want := range map[error]time.Duration{nil: time.Minute, errors.New("nft failed"): brokenFilterWait} {
 			begun := time.Now()
-			if err := flush(t.Context(), slowFilter{time.After(time.Minute), problem}); (err == nil) != (problem == nil) || time.Since(begun) != want {
+			if err := flush(t.Context(), slowFilter{written: time.After(time.Minute), problem: problem}); (err == nil) != (problem == nil) || time.Since(begun) != want {
 				t.Errorf("problem %v: %v after %v", problem, err, time.Since(begun))
 			}
 		}
@@ -44,10 +45,13 @@ func TestFlushGivesUpOnBrokenFilter(t *testing.T) {
 }
 
 // flushedPorts records the containers whose ports were waited for.
-type flushedPorts []string
+type flushedPorts struct {
+	Table
+	ids []string
+}
 
 func (f *flushedPorts) FlushPorts(_ context.Context, containerID string) error {
-	*f = append(*f, containerID)
+	f.ids = append(f.ids, containerID)
 	return nil
 }
 
@@ -57,7 +61,7 @@ func TestReceiptWaitsForThePortsOfStoppingTasksOnly(t *testing.T) {
 		Stages: map[string]traffic.Stage{"old": traffic.Draining},
 	}
 	var flushed flushedPorts
-	if err := flushStopping(t.Context(), &flushed, report); err != nil || !slices.Equal(flushed, flushedPorts{swarmspec.ContainerID("old")}) {
-		t.Errorf("waited for %v: %v", flushed, err)
+	if err := flushStopping(t.Context(), &flushed, report); err != nil || !slices.Equal(flushed.ids, []string{swarmspec.ContainerID("old")}) {
+		t.Errorf("waited for %v: %v", flushed.ids, err)
 	}
 }

@@ -16,21 +16,12 @@ import (
 	"satld/traffic"
 )
 
-// updater is implemented by a Table that takes differences.
-type updater interface {
-	UpdateRemote(changed []traffic.Backend, gone []string)
-}
-
-var _ updater = (*traffic.Table)(nil)
-
 // held is the directory that the table holds.
 type held struct {
 	ownChanged   chan struct{} // capacity 1: the directory has another task of this node
 	reachChanged chan struct{} // capacity 1
 
-	// Only the observer uses these.
-	begun  bool
-	remote map[string]traffic.Backend // by container ID, for a Table that is no updater
+	begun bool // only the observer uses it
 
 	mu    sync.Mutex
 	items map[peers.Kind]peers.Items
@@ -41,7 +32,7 @@ type held struct {
 
 func (h *held) init() {
 	h.ownChanged, h.reachChanged = make(chan struct{}, 1), make(chan struct{}, 1)
-	h.remote, h.items = make(map[string]traffic.Backend), make(map[peers.Kind]peers.Items)
+	h.items = make(map[peers.Kind]peers.Items)
 	h.named = make(map[string]map[string]*traffic.Backend)
 	h.entriesChanged, h.keysChanged, h.claimsChanged = true, true, true
 }
@@ -69,22 +60,11 @@ func (t *Exchange) apply(u peers.Update) {
 }
 
 func (h *held) updateTable(table Table, u peers.Update) {
-	first := !h.begun // the table may have the backends of an earlier membership
-	h.begun = true
-	switch differences, ok := table.(updater); {
-	case !first && len(u.Changed)+len(u.Gone) == 0:
-	case ok && first:
+	if !h.begun { // the table may have the backends of an earlier membership
+		h.begun = true
 		table.SetRemote(u.Changed)
-	case ok:
-		differences.UpdateRemote(u.Changed, u.Gone)
-	default:
-		for _, id := range u.Gone {
-			delete(h.remote, id)
-		}
-		for _, b := range u.Changed {
-			h.remote[b.ContainerID] = b
-		}
-		table.SetRemote(slices.Collect(maps.Values(h.remote)))
+	} else if len(u.Changed)+len(u.Gone) > 0 {
+		table.UpdateRemote(u.Changed, u.Gone)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/condition"
 	"satld/internal/util/loop"
 	"satld/traffic"
 )
@@ -21,12 +22,10 @@ import (
 func (n *simulatedNode) expect(when string, want ...string) {
 	n.sim.t.Helper()
 	time.Sleep(time.Minute)
-	n.mu.Lock()
-	defer n.mu.Unlock()
 	var got []string
-	for _, b := range n.remote {
-		if b.Serving && b.Process && b.Stage == "" {
-			got = append(got, b.TaskID)
+	for taskID, c := range n.choices() {
+		if c.Serves() && c.Address == condition.Live {
+			got = append(got, taskID)
 		}
 	}
 	if slices.Sort(got); !slices.Equal(got, want) {

@@ -67,7 +67,7 @@ func TestBrokenPaths(t *testing.T) {
 
 		tunnels.set(nil, datapath.All)
 		time.Sleep(pathInterval + 7*pathRound)
-		if synctest.Wait(); w.serves(onA) || w.exchange.Observer.Verdict(onA) != peers.NoPath || !w.backend(onA).Lost || w.exchange.Disowned(onA) {
+		if synctest.Wait(); w.serves(onA) || w.exchange.Observer.Verdict(onA) != peers.NoPath || !w.choices()[onA].Lost() || w.exchange.Disowned(onA) {
 			t.Errorf("the task behind the broken path has the verdict %q", w.exchange.Observer.Verdict(onA))
 		}
 		warns("allow UDP port 4789")
@@ -85,7 +85,7 @@ func TestBrokenPaths(t *testing.T) {
 		w.expect("a local task serves")
 
 		tunnels.set(nil, datapath.Large)
-		if w.expect("large packets are lost", onB); w.backend(onA).Lost {
+		if w.expect("large packets are lost", onB); w.choices()[onA].Lost() {
 			t.Error("connections are reset, although their small packets arrive")
 		}
 		warns("large packets (1450 bytes)")

@@ -190,7 +190,13 @@ func TestNoViewLacksTheSuccessor(t *testing.T) {
 		})
 		go followItems(t, s, func(change peers.Items) {
 			have.Apply(change)
-			if tasks := have.Page().View("").Tasks; len(tasks) != 1 {
+			var tasks []string
+			for _, v := range have {
+				if v.Entry != nil && v.Entry.Backend.TaskID != "" {
+					tasks = append(tasks, v.Entry.Backend.TaskID)
+				}
+			}
+			if len(tasks) != 1 {
 				t.Errorf("the view has %+v", tasks)
 			}
 			time.Sleep(rereadInterval / 7)
