@@ -10,8 +10,10 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/apps"
+	"satld/api/internal/admit"
 	"satld/api/internal/builds"
 	"satld/api/internal/containers"
+	"satld/api/internal/diagnosis"
 	"satld/api/internal/images"
 	"satld/api/internal/logs"
 	"satld/api/internal/networks"
@@ -21,15 +23,19 @@ import (
 	"satld/api/internal/system"
 	"satld/api/internal/volumes"
 	"satld/cluster/imagecopy"
+	"satld/cluster/imageops"
 	"satld/cluster/networkops"
 	"satld/cluster/volumeops"
 	"satld/image"
+	"satld/internal/model/diskspace"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/store/storepeek"
 )
 
 // Cluster is the cluster that this node belongs to. *cluster.Node implements it.
 type Cluster interface {
+	diagnosis.Cluster
+	imageops.Cluster
 	logs.Cluster
 	networkops.Cluster
 	nodes.Cluster
@@ -59,6 +65,7 @@ type Containers interface {
 
 // Images manages the images of this node.
 type Images interface {
+	admit.LayeredImages
 	images.Backend
 	imagecopy.Images
 
@@ -67,7 +74,11 @@ type Images interface {
 }
 
 // Volumes has the volumes of this node. Errors have the types of containerd/errdefs.
-type Volumes interface{ volumes.Backend }
+type Volumes interface {
+	volumes.Backend
+	// Disks returns the disks of the state directory and the volumes.
+	Disks() []diskspace.Disk
+}
 
 // Builder builds images. *build.Builder implements it.
 type Builder interface{ builds.Backend }

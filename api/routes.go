@@ -36,7 +36,6 @@ import (
 	"satld/cluster/objects"
 	"satld/cluster/swarmops"
 	"satld/cluster/volumeops"
-	"satld/internal/model/diskspace"
 	"satld/internal/util/fault"
 )
 
@@ -59,11 +58,8 @@ func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher)
 		Volumes: cfg.Volumes, Containers: cfg.Containers, Cluster: c, Catalog: cfg.VolumeCatalog, Operator: cfg.VolumeOps, Events: events, Log: log,
 	}
 	examiner := diagnosis.Examiner{
-		Cluster: c, Observed: cfg.Observed, FilterProblem: cfg.FilterProblem, Containers: cfg.Containers,
+		Cluster: c, Observed: cfg.Observed, FilterProblem: cfg.FilterProblem, Containers: cfg.Containers, Disks: cfg.Volumes.Disks,
 		IgnoredLabels: admit.IgnoredLabels, VirtualIPs: joiner.Catalog.VirtualIPs, Log: log,
-	}
-	if v, ok := cfg.Volumes.(interface{ Disks() []diskspace.Disk }); ok { // Volumes is released, and cannot grow
-		examiner.Disks = v.Disks
 	}
 	notifier.Status = examiner.Status
 	hooks := &notifications.Handler{Notifier: notifier}

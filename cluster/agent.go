@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -70,7 +69,7 @@ func (t *taskAgent) run(ctx context.Context) {
 	changed := make(chan struct{}, 1)
 	a := &agent.Agent{
 		Executor: t.cfg.Executor, Broker: t.broker, Credentials: t.id.Sec.ClientTLSCreds, Describe: t.describe, Redescribe: changed,
-		Dir: filepath.Join(t.cfg.StateDir, "assigned"), Log: t.log, Managers: t.managers.tell, UntilLost: t.traffic.UntilManagerLost, Clones: t.clones,
+		Log: t.log, Managers: t.managers.tell, UntilLost: t.traffic.UntilManagerLost, Clones: t.clones,
 		Observe: func(node *api.Node, root []byte) {
 			if node != nil {
 				t.registered.Store(true)
@@ -143,8 +142,8 @@ func (t *taskAgent) describe(ctx context.Context) (*api.NodeDescription, error) 
 		d.Engine = new(api.EngineDescription)
 	}
 	labels := make(map[string]string)
-	if table, ok := t.cfg.Traffic.(interface{ EngineLabels() map[string]string }); ok {
-		labels = table.EngineLabels()
+	if t.cfg.Traffic != nil {
+		labels = t.cfg.Traffic.EngineLabels()
 	}
 	maps.Copy(labels, d.Engine.Labels)
 	labels[swarmspec.AddrLabel] = t.addr
@@ -175,8 +174,8 @@ func (t *taskAgent) describe(ctx context.Context) (*api.NodeDescription, error) 
 // the addresses of satld's own networks count only while a port is published there.
 func (t *taskAgent) addresses() string {
 	var published map[netip.Addr]bool
-	if table, ok := t.cfg.Traffic.(interface{ PublishedOn() map[netip.Addr]bool }); ok {
-		published = table.PublishedOn()
+	if t.cfg.Traffic != nil {
+		published = t.cfg.Traffic.PublishedOn()
 	}
 	addrs, err := t.cfg.machine().Usable(published)
 	if err != nil {

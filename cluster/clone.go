@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"satld/cluster/internal/agent"
 	"satld/cluster/peers"
 	"satld/internal/host/atomicfile"
 )
@@ -58,9 +57,7 @@ func (m *membership) runClone(ctx context.Context) {
 	if err := atomicfile.WriteDurably(dirsOf(m.cfg.StateDir).cloneOf, []byte(m.cloneOf+"\n"), 0o600); err != nil {
 		m.log.Error("cannot record that this machine is a clone", "err", err)
 	}
-	if tasks, ok := m.cfg.Executor.(agent.Sweeper); ok {
-		tasks.Sweep(func(string) bool { return false })
-	}
+	m.cfg.Executor.Sweep(func(string) bool { return false })
 	if m.cfg.Traffic != nil {
 		m.cfg.Traffic.SetRemote(nil)
 	}

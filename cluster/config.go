@@ -84,7 +84,19 @@ type Config struct {
 }
 
 // Executor runs a node's tasks and receives their secrets and configs.
-type Executor = agent.Executor
+type Executor interface {
+	agent.Executor
+	volumestate.Binds
+}
+
+// Traffic is this node's table of backends. *traffic.Table implements it.
+type Traffic interface {
+	peertraffic.Table
+	// EngineLabels returns what the cluster should know about the published ports of this node.
+	EngineLabels() map[string]string
+	// PublishedOn returns the addresses that ports are published on.
+	PublishedOn() map[netip.Addr]bool
+}
 
 // DefaultOverlayPool is where overlay networks get their subnets from by default, as in Docker.
 var DefaultOverlayPool = network.DefaultOverlayPool
@@ -97,8 +109,6 @@ type (
 	FailureReport = failures.Report
 	// Sockets opens the TCP sockets of a node, except those that gRPC dials itself.
 	Sockets = rpc.Sockets
-	// Traffic is this node's table of backends.
-	Traffic = peertraffic.Table
 	// Tunnels are this node's ends of overlay networks.
 	Tunnels = peertraffic.Tunnels
 	// VolumeHold keeps tasks from using a volume.

@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/internal/model/condition"
 	"satld/raft"
 	"satld/test/testutil"
 )
@@ -85,6 +86,8 @@ func (f *fakeExecutor) Configure(context.Context, *api.Node) error         { ret
 func (f *fakeExecutor) SetNetworkBootstrapKeys([]*api.EncryptionKey) error { return nil }
 func (f *fakeExecutor) Secrets() exec.SecretsManager                       { return secrets.NewManager() }
 func (f *fakeExecutor) Configs() exec.ConfigsManager                       { return configs.NewManager() }
+func (f *fakeExecutor) Sweep(func(string) bool)                            {}
+func (f *fakeExecutor) BindSources() map[string][]string                   { return nil }
 func (f *fakeExecutor) Controller(t *api.Task) (exec.Controller, error) {
 	f.count("controller")
 	return &fakeController{f: f, t: t}, nil
@@ -125,6 +128,18 @@ func (c *fakeController) Shutdown(context.Context) error {
 func (c *fakeController) Terminate(context.Context) error { c.f.count("terminate"); return nil }
 func (c *fakeController) Remove(context.Context) error    { c.f.count("remove"); return nil }
 func (c *fakeController) Close() error                    { return nil }
+
+func (*fakeController) ContainerStatus(context.Context) (*api.ContainerStatus, error) {
+	return nil, nil
+}
+
+func (*fakeController) Condition(api.TaskState) (condition.Condition, string, <-chan struct{}) {
+	return condition.Condition{}, "", nil
+}
+
+func (*fakeController) Logs(context.Context, exec.LogPublisher, api.LogSubscriptionOptions) error {
+	return nil
+}
 
 // testLogger is silent unless CLUSTER_LOG is set to debug or trace.
 func testLogger() *slog.Logger {

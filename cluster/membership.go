@@ -215,8 +215,7 @@ func (m *membership) connect(managers remotes.Remotes, joined bool) (err error) 
 		cfg: cfg, addr: m.advertise, dataPath: m.record.get().DataPath, id: m.id, broker: m.broker, cert: m.cert,
 		traffic: m.traffic, managers: m.managers, clones: m.clones, log: log,
 	}
-	binds, _ := cfg.Executor.(volumestate.Binds) // optional, because Executor is released
-	m.volumes = volumestate.NewReporter(cfg.Volumes, binds, m.calls, swarmid.NewID(), log)
+	m.volumes = volumestate.NewReporter(cfg.Volumes, cfg.Executor, m.calls, swarmid.NewID(), log)
 	m.volumeLeader = &volumestate.Leader{Store: m.store, Raft: m.raft, Nudge: m.nudgeVolumes}
 	m.registerCalls()
 	m.http = rpc.NewHTTP(self, m.conns, m.addrOfNode, cfg.NodeAPI, log)

@@ -66,6 +66,8 @@ func (f *fakeTraffic) editRemote(edit func([]traffic.Backend) []traffic.Backend)
 }
 
 func (*fakeTraffic) Choice(string) (condition.Choice, bool)   { return condition.Choice{}, true }
+func (*fakeTraffic) EngineLabels() map[string]string          { return map[string]string{} }
+func (*fakeTraffic) PublishedOn() map[netip.Addr]bool         { return nil }
 func (*fakeTraffic) SetRelays([]traffic.Relay)                {}
 func (*fakeTraffic) Flush(context.Context) error              { return nil }
 func (*fakeTraffic) FlushPorts(context.Context, string) error { return nil }

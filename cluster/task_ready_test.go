@@ -25,11 +25,11 @@ type updateRecorder struct {
 
 func (r *updateRecorder) Controller(t *api.Task) (exec.Controller, error) {
 	c, err := r.fakeExecutor.Controller(t)
-	return recordedController{c, r}, err
+	return recordedController{c.(*fakeController), r}, err
 }
 
 type recordedController struct {
-	exec.Controller
+	*fakeController
 	r *updateRecorder
 }
 

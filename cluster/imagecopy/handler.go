@@ -29,15 +29,10 @@ type Images interface {
 	Missing(rawConfig []byte) (layers []string, err error)
 	Send(ctx context.Context, ref string, layers []string, w io.Writer) error
 	Receive(ctx context.Context, ref, id string, r io.Reader) (image.Image, error)
-}
-
-// manifestKeeper is what Images can offer besides. Without it, only a manager can pass on a registry's image.
-type manifestKeeper interface {
+	// Manifests and KeepManifests pass on a registry's manifests of an image.
 	Manifests(ref string) (image.Manifests, error)
 	KeepManifests(ref string, m image.Manifests) error
 }
-
-var _ manifestKeeper = (*image.Store)(nil)
 
 // Handler lets the leader copy images from and to this node. Only managers may reach it.
 type Handler struct{ Images Images }
@@ -69,16 +64,12 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *Handler) manifests(r *http.Request) (m image.Manifests, err error) {
-	keeper, ok := h.Images.(manifestKeeper)
-	switch ref := r.URL.Query().Get("image"); {
-	case !ok:
-		return nil, nodeapi.ErrTooOld
-	case r.Method == http.MethodGet:
-		return keeper.Manifests(ref)
-	default:
-		if err := json.NewDecoder(r.Body).Decode(&m); err != nil {
-			return nil, err
-		}
-		return nil, keeper.KeepManifests(ref, m)
+	ref := r.URL.Query().Get("image")
+	if r.Method == http.MethodGet {
+		return h.Images.Manifests(ref)
 	}
+	if err := json.NewDecoder(r.Body).Decode(&m); err != nil {
+		return nil, err
+	}
+	return nil, h.Images.KeepManifests(ref, m)
 }

@@ -33,11 +33,18 @@ type Images interface {
 	Remove(ctx context.Context, ref string, force bool) (untagged, deleted []string, err error)
 }
 
+// Cluster has the services, whose images are kept.
+type Cluster interface {
+	objects.Store
+	// AskImageNeeds asks the leader which images the cluster needs.
+	AskImageNeeds(ctx context.Context, names []string) (imageuse.Needs, error)
+}
+
 // Remover removes images, and publishes the events.
 type Remover struct {
 	Images     Images
 	Containers interface{ List() []executor.Snapshot }
-	Cluster    objects.Store // has the services, whose images are kept
+	Cluster    Cluster
 	Gate       access.Gate
 	Events     *events.Log
 	Log        *slog.Logger

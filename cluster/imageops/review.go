@@ -12,15 +12,7 @@ import (
 	"satld/cluster"
 	"satld/image"
 	"satld/internal/host/imageuse"
-	"satld/internal/util/fault"
 )
-
-// leaderImages is the part of cluster.Node that finds out which images the cluster needs.
-type leaderImages interface {
-	AskImageNeeds(ctx context.Context, names []string) (imageuse.Needs, error)
-}
-
-var _ leaderImages = (*cluster.Node)(nil)
 
 // Review finds out how much the cluster needs each image of this node, and records that in the Ledger. It
 // fails on a locked manager, and on a worker without a leader.
@@ -74,10 +66,6 @@ func (o *Remover) needs(ctx context.Context, list []image.Image) (needs imageuse
 }
 
 func (o *Remover) askLeader(ctx context.Context, list []image.Image) (imageuse.Needs, error) {
-	leader, ok := o.Cluster.(leaderImages)
-	if !ok {
-		return imageuse.Needs{}, fault.NotSupported("this node cannot ask a leader")
-	}
 	ctx, cancel := context.WithTimeout(ctx, o.Gate.LeaderTimeout)
 	defer cancel()
 	// A manager that has just started may lead before it has applied its log.
@@ -92,7 +80,7 @@ func (o *Remover) askLeader(ctx context.Context, list []image.Image) (imageuse.N
 			names = append(names, digest)
 		}
 	}
-	return leader.AskImageNeeds(ctx, names)
+	return o.Cluster.AskImageNeeds(ctx, names)
 }
 
 // prunable returns the IDs of the images that no service needs to scale up or to roll back.

@@ -9,6 +9,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -51,6 +52,8 @@ type Bridges interface {
 	// Remove deletes the bridge of a network, unless containers are attached to
 	// it (ErrConflict).
 	Remove(ctx context.Context, id string) error
+	// VIP returns the virtual IP of a service in a bridge network, if it has one.
+	VIP(serviceID, networkID string) netip.Addr
 }
 
 // Containers has the containers of this node.

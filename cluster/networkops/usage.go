@@ -167,11 +167,6 @@ func AttachmentIn(c executor.Snapshot, networkID string) network.Attachment {
 	return network.Attachment{}
 }
 
-// vipLister is implemented by networks that have virtual IPs.
-type vipLister interface {
-	VIP(serviceID, networkID string) netip.Addr
-}
-
 // VirtualIPs returns a function that returns the virtual IPs of a service. It reads those in overlay networks once.
 func (c *Catalog) VirtualIPs() func(*api.Service) []swarm.EndpointVirtualIP {
 	var overlays map[string]map[string]netip.Addr
@@ -198,9 +193,9 @@ func (c *Catalog) virtualIPs(svc *api.Service, overlays map[string]netip.Addr) (
 		}
 		subnet, _, _ := swarmspec.OverlayOf(n)
 		addr := overlays[n.ID]
-		if local, ok := c.bridges.(vipLister); ok && !swarmspec.IsOverlay(n) {
+		if !swarmspec.IsOverlay(n) {
 			bridge, _ := c.bridges.Get(n.ID)
-			addr, subnet = local.VIP(svc.ID, n.ID), bridge.Subnet
+			addr, subnet = c.bridges.VIP(svc.ID, n.ID), bridge.Subnet
 		}
 		if addr.IsValid() {
 			out = append(out, swarm.EndpointVirtualIP{NetworkID: n.ID, Addr: netip.PrefixFrom(addr, subnet.Bits()).String()})

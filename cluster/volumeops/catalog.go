@@ -20,6 +20,7 @@ import (
 	"satld/cluster/nodeapi"
 	"satld/cluster/objects"
 	"satld/executor"
+	"satld/internal/model/diskspace"
 	"satld/internal/model/replica"
 	"satld/internal/model/traits"
 	"satld/internal/model/volumeapi"
@@ -52,6 +53,10 @@ type Inventory interface {
 	Usage(ctx context.Context, name string) (int64, error)
 	// Check returns an error if the data of a volume is missing.
 	Check(ctx context.Context, name string) error
+	// Measure returns how much space a volume has left.
+	Measure(ctx context.Context, name string) diskspace.Disk
+	// AllSnapshots returns the snapshots of volumes by their names, oldest first, with those of other programs. Unknown volumes have none.
+	AllSnapshots(ctx context.Context, names ...string) (map[string][]volume.Snapshot, error)
 }
 
 // Catalog knows which node has a volume, and what uses it. On a node that is no manager it knows only

@@ -212,13 +212,6 @@ func addWaiter(volumes []volumeapi.Volume, t *api.Task) []volumeapi.Volume {
 	return volumes
 }
 
-// spaceMeter is an Inventory that knows how much space a volume has left.
-type spaceMeter interface {
-	Measure(ctx context.Context, name string) diskspace.Disk
-}
-
-var _ spaceMeter = (*volume.Store)(nil)
-
 // volumesAtATime limits the load of a list.
 const volumesAtATime = 4
 
@@ -250,10 +243,7 @@ func (c *Catalog) measure(ctx context.Context) []volumeapi.Volume {
 				return
 			}
 			sizes <- struct{}{}
-			var space diskspace.Disk
-			if m, ok := c.Volumes.(spaceMeter); ok {
-				space = m.Measure(ctx, v.Name)
-			}
+			space := c.Volumes.Measure(ctx, v.Name)
 			defer func() { <-sizes }()
 			bytes, err := int64(-1), ctx.Err()
 			if err == nil {

@@ -29,7 +29,7 @@ type Checker struct {
 	Cluster    objects.Store
 	Networks   *networkops.Operator
 	Joiner     networkops.Joiner
-	Images     Images
+	Images     LayeredImages
 	Containers interface {
 		List() []executor.Snapshot
 		Get(nameOrID string) (executor.Snapshot, error)

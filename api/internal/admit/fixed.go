@@ -140,7 +140,7 @@ func keepProbePort(spec *swarm.ServiceSpec, port uint16) {
 	if c == nil {
 		return
 	}
-	_, err := healthcheck.Resolve(probeSpec(spec)) // SpecWith reports other errors
+	_, err := healthcheck.Resolve(probeSpec(spec)) // Spec reports other errors
 	if missing := new(healthcheck.FieldError); errors.As(err, &missing) && strings.HasSuffix(missing.Field, ".port") && c.Labels[missing.Field] == "" {
 		c.Labels[missing.Field] = strconv.Itoa(int(port))
 	}

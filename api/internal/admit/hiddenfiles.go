@@ -25,14 +25,13 @@ func (k *Checker) HiddenFileWarnings(next *api.ServiceSpec, current *api.Service
 		return nil
 	}
 	c, before := next.Task.GetContainer(), current.Spec.Task.GetContainer()
-	images, ok := k.Images.(layeredImages)
-	if !ok || c.Image == before.Image {
+	if c.Image == before.Image {
 		return nil
 	}
 	config, _ := imageConfig(c.Image, k.Images)
 	workDir := path.Join("/", cmp.Or(c.Dir, config.WorkingDir))
-	newFiles, newErr := images.Layers(c.Image)
-	oldFiles, oldErr := images.Layers(before.Image)
+	newFiles, newErr := k.Images.Layers(c.Image)
+	oldFiles, oldErr := k.Images.Layers(before.Image)
 	if newErr != nil || oldErr != nil {
 		return nil
 	}

@@ -10,12 +10,19 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"satld/image"
+	"satld/internal/host/fstree"
 	"satld/internal/util/fault"
 )
 
 // Images finds an image by reference, ID or unique prefix of its ID.
 type Images interface {
 	Get(ref string) (image.Image, error)
+}
+
+// LayeredImages are Images whose files can be read.
+type LayeredImages interface {
+	Images
+	Layers(ref string) (fstree.Stack, error)
 }
 
 // Image finds an image. If it is missing, the error has Docker's text, because the

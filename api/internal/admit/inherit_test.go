@@ -45,7 +45,7 @@ func TestImageHealthcheck(t *testing.T) {
 			TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: c.image, Labels: map[string]string{healthcheck.LabelInherit: c.inherit}}},
 			EndpointSpec: &swarm.EndpointSpec{Ports: []swarm.PortConfig{{TargetPort: 80}}},
 		}
-		a, err := SpecWith(spec, images)
+		a, err := Spec(spec, images)
 		warnings := strings.Join(a.Warnings, "\n")
 		if err != nil || a.Probe.Settings.Interval != c.interval || !strings.HasSuffix(warnings, c.warning) || (warnings == "") != (c.warning == "") {
 			t.Errorf("%+v: interval %v, warnings %q, error %v", c, a.Probe.Settings.Interval, warnings, err)

@@ -84,7 +84,7 @@ func TestAdmitRebalance(t *testing.T) {
 		{`{"Type":"volume","Source":"data","Target":"/x","VolumeOptions":{"DriverConfig":{"Options":{"type":"nfs","device":":/x","o":"addr=10.0.0.1"}}}}`, ""},
 		{`{"Type":"volume","Target":"/x"}`, ""},
 	} {
-		_, err := Spec(specOf(t, `{"Name":"db","Labels":{"satl.rebalance":"true"},"TaskTemplate":{"ContainerSpec":{"Image":"bb:1","Mounts":[`+c.mount+`]}}}`))
+		_, err := Spec(specOf(t, `{"Name":"db","Labels":{"satl.rebalance":"true"},"TaskTemplate":{"ContainerSpec":{"Image":"bb:1","Mounts":[`+c.mount+`]}}}`), nil)
 		if (err == nil) != (c.refused == "") || err != nil && !strings.Contains(err.Error(), c.refused) {
 			t.Errorf("%s: %v", c.mount, err)
 		}

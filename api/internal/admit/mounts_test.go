@@ -47,7 +47,7 @@ func FuzzMounts(f *testing.F) {
 		spec := specOf(t, minimal)
 		spec.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{asked}
 		var stored *api.ServiceSpec
-		_, err := Spec(spec)
+		_, err := Spec(spec, nil)
 		if err == nil {
 			stored, err = storedSpec(spec)
 		}
@@ -66,7 +66,7 @@ func FuzzMounts(f *testing.F) {
 		if got, want := withDefaults(t, *got), withDefaults(t, asked); got != want {
 			t.Errorf("stored as\n%s, want\n%s", got, want)
 		}
-		if _, err := Spec(&swarm.ServiceSpec{TaskTemplate: shown.Spec.TaskTemplate}); err != nil {
+		if _, err := Spec(&swarm.ServiceSpec{TaskTemplate: shown.Spec.TaskTemplate}, nil); err != nil {
 			t.Errorf("%s is refused once it is stored: %v", text, err)
 		}
 	})

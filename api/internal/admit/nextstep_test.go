@@ -52,7 +52,7 @@ func TestWarningsOfAMissingProbe(t *testing.T) {
 		"service_healthy waits only until it runs":                                                inShop(map[string]string{healthcheck.LabelInherit: "docker"}),
 		"": inShop(map[string]string{"satl.health.tcp": "80"}, 8080),
 	} {
-		a, err := SpecWith(spec, healthchecks{"plain": nil})
+		a, err := Spec(spec, healthchecks{"plain": nil})
 		if got := strings.Join(a.Warnings, "\n"); err != nil || !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("got  %s, %v\nwant %s", got, err, want)
 		}
@@ -63,7 +63,7 @@ func TestTooLittleMemoryHasItsKey(t *testing.T) {
 	for bytes, want := range map[int64]string{512: "services.web.deploy.resources.limits.memory: invalid memory value 512", 4 << 20: "<nil>"} {
 		spec := inShop(nil)
 		spec.TaskTemplate.Resources = &swarm.ResourceRequirements{Limits: &swarm.Limit{MemoryBytes: bytes}}
-		if _, err := Spec(spec); !strings.HasPrefix(fmt.Sprint(err), want) {
+		if _, err := Spec(spec, nil); !strings.HasPrefix(fmt.Sprint(err), want) {
 			t.Errorf("%d: %v", bytes, err)
 		}
 	}

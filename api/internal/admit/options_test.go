@@ -58,7 +58,7 @@ func TestOptions(t *testing.T) {
 		platform.OS, enforcedModules = c.system, func() securityModules { return c.enforced }
 		spec := specOf(t, inContainer(fmt.Sprintf(`"Labels":{"satl.options":%q}`, c.options)))
 		spec.Labels = map[string]string{dockerlabel.Stack: "shop"}
-		result, err := Spec(spec)
+		result, err := Spec(spec, nil)
 		if err != nil || c.refused != "" {
 			if c.refused == "" || !strings.Contains(fmt.Sprint(err), c.refused) {
 				t.Errorf("%+v: error %v", c, err)
@@ -104,7 +104,7 @@ func TestConfinementOnTheLinuxNodesOfAFreeBSDManager(t *testing.T) {
 
 func TestSysctlsOfTheHostsNamespacesAreDropped(t *testing.T) {
 	spec := specOf(t, inContainer(`"Labels":{"satl.options":"{\"ipc\":\"host\"}"},"Sysctls":{"kernel.shmmax":"1","net.a":"1"}`))
-	result, err := Spec(spec)
+	result, err := Spec(spec, nil)
 	if kept := fmt.Sprint(spec.TaskTemplate.ContainerSpec.Sysctls); err != nil || kept != "map[net.a:1]" || !strings.Contains(fmt.Sprint(result.Warnings), "kernel.shmmax") {
 		t.Errorf("kept %s, warnings %q, error %v", kept, result.Warnings, err)
 	}

@@ -34,7 +34,7 @@ func presetSpec(t *testing.T, container, service string) *swarm.ServiceSpec {
 func storeWithPreset(t *testing.T, spec *swarm.ServiceSpec, current *api.Service, cluster map[string]string) (*api.Service, *swarm.ServiceSpec) {
 	t.Helper()
 	presetTarget{ServiceSpec: spec, current: current, cluster: cluster}.apply()
-	if _, err := Spec(spec); err != nil {
+	if _, err := Spec(spec, nil); err != nil {
 		t.Fatal(err)
 	}
 	stored, err := storedSpec(spec)
@@ -137,7 +137,7 @@ func TestPresetOfClusterRestartsNothing(t *testing.T) {
 }
 
 func TestLongIntervalIsNoTimeToStart(t *testing.T) {
-	result, err := Spec(presetSpec(t, `"Healthcheck":{"Test":["CMD","true"],"Interval":60000000000,"Retries":3},`, ""))
+	result, err := Spec(presetSpec(t, `"Healthcheck":{"Test":["CMD","true"],"Interval":60000000000,"Retries":3},`, ""), nil)
 	if err != nil || len(result.Warnings) != 1 || !strings.Contains(result.Warnings[0], "within 15s of its start, although Docker would allow 3m0s") {
 		t.Errorf("warnings %q, error %v", result.Warnings, err)
 	}

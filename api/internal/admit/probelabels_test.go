@@ -29,7 +29,7 @@ func TestRefusedProbeLabels(t *testing.T) {
 		name, value, _ := strings.Cut(label, "=")
 		spec := &swarm.ServiceSpec{Annotations: swarm.Annotations{Name: "shop_web", Labels: map[string]string{dockerlabel.Stack: "shop"}}}
 		spec.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{Image: "app", Labels: map[string]string{name: value}}
-		_, err := Spec(spec)
+		_, err := Spec(spec, nil)
 		if got := fmt.Sprint(err); !strings.HasPrefix(got, "services.web.labels: label "+name[:len("satl.ready")]) || !strings.Contains(got, name) || !strings.HasSuffix(got, end) {
 			t.Errorf("%s: %s", label, got)
 		}

@@ -16,20 +16,12 @@ import (
 
 	"satld/executor"
 	"satld/healthcheck"
-	"satld/image"
 	"satld/internal/host/fstree"
 	"satld/internal/host/mounttable"
 	"satld/internal/host/program"
 	"satld/internal/model/taskopts"
 	"satld/internal/util/escape"
 )
-
-// layeredImages are Images whose files can be read. The API's interface for images is released, and cannot grow.
-type layeredImages interface {
-	Layers(ref string) (fstree.Stack, error)
-}
-
-var _ layeredImages = (*image.Store)(nil)
 
 // probeProgramWarnings warns about the commands of probes that the image cannot run. It is no error, because an
 // entrypoint may install them. Without the image on this node there is no warning: a pull would delay the answer.
@@ -65,15 +57,11 @@ func (k *Checker) probeProgramWarnings(spec *swarm.ServiceSpec, probe healthchec
 
 // futureTask returns where a task's commands are going to run. known is false if this node cannot tell.
 func (k *Checker) futureTask(c *swarm.ContainerSpec) (task program.Container, known bool) {
-	images, ok := k.Images.(layeredImages)
-	if !ok {
-		return task, false
-	}
 	img, err := k.Images.Get(c.Image)
 	if err != nil {
 		return task, false
 	}
-	layers, err := images.Layers(img.ID)
+	layers, err := k.Images.Layers(img.ID)
 	if err != nil {
 		return task, false
 	}

@@ -67,7 +67,7 @@ func TestLabelsOfReadinessAndRequiredServices(t *testing.T) {
 		inContainer(`"Labels":{"satl.health.tcp":"80","satl.health.return-after":"2"}`):                                            "return-after has no effect",
 		strings.Replace(inContainer(`"Labels":{"satl.ready.http":"/"}`), "{", `{"EndpointSpec":{"Ports":[{"TargetPort":80}]},`, 1): "[] <nil>",
 	} {
-		result, err := Spec(specOf(t, text))
+		result, err := Spec(specOf(t, text), nil)
 		if got := fmt.Sprint(result.Warnings, err); !strings.Contains(got, want) {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}

@@ -37,7 +37,7 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 		return nil, Result{}, err
 	}
 	overruled := k.ApplyPreset(spec, current)
-	admitted, err := SpecWith(spec, k.Images)
+	admitted, err := Spec(spec, k.Images)
 	if err != nil {
 		return nil, Result{}, err
 	}
@@ -98,7 +98,7 @@ func (k *Checker) Preview(spec *swarm.ServiceSpec, current *api.Service) (next *
 		return nil, nil, err
 	}
 	k.ApplyPreset(spec, current)
-	admitted, err := SpecWith(spec, k.Images)
+	admitted, err := Spec(spec, k.Images)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -146,15 +146,12 @@ type Result struct {
 	Assumed bool               // they are not known
 }
 
-// Spec checks a service spec. It also writes the probe defaults of published
-// services into it, and sorts its secrets and configs.
+// Spec checks a service spec. It also writes the probe defaults of published services into it, and sorts its
+// secrets and configs. It considers the HEALTHCHECK of the service's image if images, which may be nil, has it.
 //
 // It refuses, and never ignores, unsupported options that isolate, restrict or change
 // a container. admitOptions has the exception.
-func Spec(spec *swarm.ServiceSpec) (Result, error) { return SpecWith(spec, nil) }
-
-// SpecWith is Spec, and also considers the HEALTHCHECK of the service's image if images has it.
-func SpecWith(spec *swarm.ServiceSpec, images Images) (Result, error) {
+func Spec(spec *swarm.ServiceSpec, images Images) (Result, error) {
 	for _, c := range []struct {
 		key   string // of a Compose file
 		check func(*swarm.ServiceSpec) error

@@ -156,7 +156,7 @@ func TestAdmitRefuses(t *testing.T) {
 		{inService(`"Labels":{"satl.app.nonsense":"1"}`), 400, "label satl.app.nonsense is unknown"},
 		{inContainer(`"Labels":{"satl.app.health.file":"health"}`), 400, "label satl.app.health.file must start with /"},
 	} {
-		_, err := Spec(specOf(t, c.spec))
+		_, err := Spec(specOf(t, c.spec), nil)
 		if err == nil {
 			t.Errorf("%s: admitted, want %d %q", c.spec, c.status, c.says)
 		} else if httpx.Status(err) != c.status || !strings.Contains(err.Error(), c.says) {
@@ -205,7 +205,7 @@ func TestAdmitAccepts(t *testing.T) {
 		if platform.OS == "freebsd" && strings.Contains(text, `"Mode":"custom"`) {
 			continue // no seccomp
 		}
-		if a, err := Spec(specOf(t, text)); err != nil || len(a.Warnings) > 0 {
+		if a, err := Spec(specOf(t, text), nil); err != nil || len(a.Warnings) > 0 {
 			t.Errorf("%s: %v, warnings %q", text, err, a.Warnings)
 		}
 	}
@@ -238,7 +238,7 @@ func TestAdmitPublished(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			spec := specOf(t, `{"Name":"web","EndpointSpec":{"Ports":`+c.ports+`},"TaskTemplate":{"ContainerSpec":{"Image":"bb:1","Healthcheck":`+c.health+`}}}`)
-			a, err := Spec(spec)
+			a, err := Spec(spec, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -257,7 +257,7 @@ func TestAdmitPublished(t *testing.T) {
 }
 
 func TestAdmitUnknownProbeKind(t *testing.T) {
-	a, err := Spec(specOf(t, inContainer(`"Healthcheck":{"Test":["FOO","x"]}`)))
+	a, err := Spec(specOf(t, inContainer(`"Healthcheck":{"Test":["FOO","x"]}`)), nil)
 	if err != nil || len(a.Warnings) != 1 || !strings.Contains(a.Warnings[0], "FOO") {
 		t.Errorf("%v, warnings %q", err, a.Warnings)
 	}
@@ -277,7 +277,7 @@ func TestAdmitProbesOfLabels(t *testing.T) {
 		{`"satl.health.http":"/up","satl.health.unroute-after":"4"`, "interval=5s timeout=3s", 5 * time.Second},
 	} {
 		spec := specOf(t, strings.TrimSuffix(inContainer(`"Labels":{`+c.labels+`}`), "}")+ports+"}")
-		a, err := Spec(spec)
+		a, err := Spec(spec, nil)
 		if err != nil || len(a.Warnings) > 0 || a.Applied != c.applied {
 			t.Errorf("%s: %v, warnings %q, applied %q", c.labels, err, a.Warnings, a.Applied)
 			continue

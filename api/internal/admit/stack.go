@@ -86,7 +86,7 @@ func (k *Checker) Stack(stack satl.Stack) error {
 			return err
 		}
 		k.ApplyPreset(spec, nil)
-		if _, err := SpecWith(spec, k.Images); err != nil {
+		if _, err := Spec(spec, k.Images); err != nil {
 			return err
 		}
 		if err := k.checkPortNodes(spec); err != nil {

@@ -76,7 +76,7 @@ func TestSpecWarnings(t *testing.T) {
 		{"grace without a probe", grace("", "3600000000000"), nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			a, err := Spec(specOf(t, c.spec))
+			a, err := Spec(specOf(t, c.spec), nil)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -24,7 +24,10 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
 
+	"satld/api/satl"
 	"satld/cluster"
+	"satld/internal/model/deploys"
+	"satld/internal/model/stacks"
 	"satld/swarmspec"
 )
 
@@ -210,3 +213,23 @@ type (
 )
 
 func (c *fakeCluster) Status() cluster.Status { return c.status }
+
+func (*fakeCluster) Heard() (time.Time, bool)            { return time.Time{}, false }
+func (*fakeCluster) CaughtUp(context.Context) bool       { return true }
+func (*fakeCluster) Problems() []string                  { return nil }
+func (*fakeCluster) ReportVolumes(context.Context) error { return nil }
+
+func (*fakeCluster) RecreateDeleted(context.Context, []string) ([]string, error) { return nil, nil }
+
+// errNoOrchestrator is the answer to what only a real leader can do.
+var errNoOrchestrator = errdefs.ErrNotImplemented.WithMessage("the fake cluster has no orchestrator")
+
+func (*fakeCluster) Promote(context.Context, string) error { return errNoOrchestrator }
+
+func (*fakeCluster) DeployStack(context.Context, stacks.Step) (stacks.Result, error) {
+	return stacks.Result{}, errNoOrchestrator
+}
+
+func (*fakeCluster) RunDeploy(context.Context, deploys.Request) (satl.DeployStatus, error) {
+	return satl.DeployStatus{}, errNoOrchestrator
+}

@@ -5,6 +5,7 @@ package apitest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 
 	"satld/cluster/imagecopy"
 	"satld/image"
+	"satld/internal/host/fstree"
 )
 
 // fakeImages implements Images. Methods whose field is nil return ErrNotFound.
@@ -125,3 +127,7 @@ func (f *fakeImages) Driver(containerID string) string {
 }
 
 func (f *fakeImages) LayersSize() int64 { return f.layers }
+
+func (*fakeImages) Layers(string) (fstree.Stack, error)         { return nil, errors.ErrUnsupported }
+func (*fakeImages) Manifests(string) (image.Manifests, error)   { return nil, errdefs.ErrNotImplemented }
+func (*fakeImages) KeepManifests(string, image.Manifests) error { return errdefs.ErrNotImplemented }

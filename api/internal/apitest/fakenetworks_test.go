@@ -4,6 +4,7 @@ package apitest
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 
 	"github.com/containerd/errdefs"
@@ -59,3 +60,5 @@ func (f *fakeNetworks) Attachments(id string) []network.Attachment { return f.at
 
 func (f *fakeNetworks) Detach(context.Context, string) error         { panic("not the API's") }
 func (f *fakeNetworks) Sweep(context.Context, map[string]bool) error { panic("not the API's") }
+
+func (*fakeNetworks) VIP(string, string) netip.Addr { return netip.Addr{} }

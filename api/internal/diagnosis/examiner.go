@@ -20,6 +20,7 @@ import (
 	"satld/api/internal/served"
 	"satld/api/satl"
 	"satld/cluster"
+	"satld/cluster/access"
 	"satld/cluster/nodeapi"
 	"satld/cluster/objects"
 	"satld/cluster/peers"
@@ -42,11 +43,18 @@ const askTimeout = time.Second
 
 // Cluster is the cluster as a manager sees it.
 type Cluster interface {
+	access.State
 	nodeapi.Cluster
 	NodeID() string
 	LeaderID() string
 	// FailureReports returns why tasks of a service's rollouts failed; for "", those of all services.
 	FailureReports(serviceID string) ([]cluster.FailureReport, error)
+	// Heard returns when this node last heard from a leader, and whether the next answer is overdue.
+	Heard() (at time.Time, overdue bool)
+	// CaughtUp reports whether a leader answers this manager, and its store has all that the leader's had at the call.
+	CaughtUp(ctx context.Context) bool
+	// Problems returns what keeps this node out of its cluster.
+	Problems() []string
 }
 
 // Examiner collects what is known about services, on a manager. It asks nodes only about tasks that
@@ -81,7 +89,7 @@ func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status
 		s.Problems = append(s.Problems, fmt.Sprintf("the cluster has no leader: each node restarts its own tasks. This node knows the state of its own, "+
 			"and which others still serve; the rest is %v old", now.Sub(s.Leaderless).Round(time.Second)))
 	}
-	for _, problem := range x.ownProblems() {
+	for _, problem := range x.Cluster.Problems() {
 		s.Problems = append(s.Problems, fault.Line("on node "+s.Node)+": "+problem)
 	}
 	x.addFaults(&s, nodes)

@@ -49,11 +49,3 @@ func expiredCertificate(n *api.Node, now time.Time) []satl.NodeFault {
 	}
 	return []satl.NodeFault{{Kind: satl.FaultCertificate, Text: text}}
 }
-
-// ownProblems returns what keeps this node out of its cluster: see cluster.Node.Problems.
-func (x Examiner) ownProblems() []string {
-	if node, ok := x.Cluster.(interface{ Problems() []string }); ok {
-		return node.Problems()
-	}
-	return nil
-}

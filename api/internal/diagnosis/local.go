@@ -27,17 +27,10 @@ import (
 	"satld/internal/util/loop"
 )
 
-// member is a Cluster that knows when it last heard from a leader: see cluster.Node.Heard.
-type member interface {
-	access.State
-	Heard() (at time.Time, overdue bool)
-	CaughtUp(ctx context.Context) bool
-}
-
 // Stranded reports whether this node has neither a leader nor a store that it can read. Only Local then has a status.
 func (x Examiner) Stranded(ctx context.Context) bool {
-	m, ok := x.Cluster.(member)
-	if !ok || !m.Active() || m.Locked() {
+	m := x.Cluster
+	if !m.Active() || m.Locked() {
 		return false
 	}
 	_, overdue := m.Heard()
@@ -48,13 +41,12 @@ func (x Examiner) Stranded(ctx context.Context) bool {
 // late messages of a manager that no longer leads.
 func (x Examiner) leader(ctx context.Context) string {
 	id := x.Cluster.LeaderID()
-	m, ok := x.Cluster.(member)
-	if !ok || id == "" {
+	if id == "" {
 		return id
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*askTimeout) // it may have to connect first
 	defer cancel()
-	if _, overdue := m.Heard(); overdue && !loop.Until(ctx, askTimeout/10, func() bool { return m.CaughtUp(ctx) }) {
+	if _, overdue := x.Cluster.Heard(); overdue && !loop.Until(ctx, askTimeout/10, func() bool { return x.Cluster.CaughtUp(ctx) }) {
 		return ""
 	}
 	return x.Cluster.LeaderID()
@@ -62,11 +54,8 @@ func (x Examiner) leader(ctx context.Context) string {
 
 // heard returns when this node last heard from a leader, or now if that is not known.
 func (x Examiner) heard(now time.Time) time.Time {
-	if m, ok := x.Cluster.(member); ok {
-		at, _ := m.Heard()
-		return cmp.Or(at, now)
-	}
-	return now
+	at, _ := x.Cluster.Heard()
+	return cmp.Or(at, now)
 }
 
 // Local returns the status of this node's own tasks, of the services with the given names or IDs, or of all. host
@@ -76,7 +65,7 @@ func (x Examiner) Local(ctx context.Context, host string, evidence func(context.
 	s := satl.Status{At: now, Node: host, Leaderless: x.heard(now), Local: true, Services: []satl.Diagnosis{}}
 	s.Problems = []string{fmt.Sprintf("this node has had no leader for at least %v: it restarts its own tasks, and knows only these. A manager has the rest",
 		now.Sub(s.Leaderless).Round(time.Second))}
-	if causes := x.ownProblems(); len(causes) > 0 {
+	if causes := x.Cluster.Problems(); len(causes) > 0 {
 		s.Problems = causes
 	}
 	node := &api.Node{ID: id, Description: &api.NodeDescription{Hostname: host}, Status: api.NodeStatus{State: api.NodeStatus_READY}}
@@ -100,7 +89,7 @@ func (x Examiner) Local(ctx context.Context, host string, evidence func(context.
 		s.Services = append(s.Services, Of(in))
 	}
 	slices.SortFunc(s.Services, worstFirst)
-	if s.Nodes = nodeStatuses(map[string]*api.Node{id: node}, inputs, ""); x.Cluster.(member).Manager() {
+	if s.Nodes = nodeStatuses(map[string]*api.Node{id: node}, inputs, ""); x.Cluster.Manager() {
 		s.Nodes[0].Role = swarm.NodeRoleManager
 	}
 	return s, nil

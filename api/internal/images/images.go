@@ -43,6 +43,8 @@ type Backend interface {
 	Push(ctx context.Context, ref string, auth image.Auth, progress image.Progress) (v1.Descriptor, error)
 	// Load reads an archive of `docker save`, or an OCI archive.
 	Load(ctx context.Context, archive io.Reader, progress image.Progress) ([]image.Image, error)
+	// LoadPlatforms is like Load, for the images of some platforms.
+	LoadPlatforms(ctx context.Context, archive io.Reader, chosen []string, progress image.Progress) ([]image.Image, error)
 	// Save writes an archive as `docker save` does.
 	Save(ctx context.Context, refs []string, w io.Writer) error
 	// Import creates an image from a root file system archive; changes are
@@ -277,21 +279,10 @@ func (h *Handler) findChosen(r *http.Request, param platformParam, ref string) (
 	return img, err
 }
 
-// platformLoader is the part of image.Store that loads the images of some platforms.
-type platformLoader interface {
-	LoadPlatforms(ctx context.Context, archive io.Reader, chosen []string, progress image.Progress) ([]image.Image, error)
-}
-
-var _ platformLoader = (*image.Store)(nil)
-
 // loadChosen loads the images of the chosen platforms from an archive, or all if none is chosen.
 func (h *Handler) loadChosen(ctx context.Context, archive io.Reader, chosen []string, progress image.Progress) ([]image.Image, error) {
 	if len(chosen) == 0 {
 		return h.Images.Load(ctx, archive, progress)
 	}
-	loader, ok := h.Images.(platformLoader)
-	if !ok {
-		return nil, fault.NotSupported("this image store cannot load the images of one platform")
-	}
-	return loader.LoadPlatforms(ctx, archive, chosen, progress)
+	return h.Images.LoadPlatforms(ctx, archive, chosen, progress)
 }

@@ -73,6 +73,11 @@ func (r *rig) LeaderID() string             { return r.leader.Load().(string) }
 func (r *rig) Managers() []api.Peer         { return r.peers }
 func (r *rig) Ended() <-chan struct{}       { return nil }
 
+func (*rig) Active() bool                  { return true }
+func (*rig) Heard() (time.Time, bool)      { return time.Time{}, false }
+func (*rig) CaughtUp(context.Context) bool { return true }
+func (*rig) Problems() []string            { return nil }
+
 func (r *rig) Ready(context.Context) error {
 	if r.LeaderID() == "" {
 		return errors.New("too few managers")

@@ -13,19 +13,9 @@ import (
 
 	"satld/api/internal/httpx"
 	"satld/api/satl"
-	"satld/cluster"
 	"satld/internal/model/deploys"
 	"satld/internal/util/fault"
 )
-
-// deployRunner is a Cluster whose leader carries out deploys.
-type deployRunner interface {
-	RunDeploy(context.Context, deploys.Request) (satl.DeployStatus, error)
-}
-
-var _ deployRunner = (*cluster.Node)(nil)
-
-var errNoDeploys = fault.NotSupported("the leader of the cluster cannot carry out a deploy: upgrade all managers")
 
 func (h *Handler) startDeploy(w http.ResponseWriter, r *http.Request) (err error) {
 	var in satl.StartDeploy
@@ -68,11 +58,7 @@ func (h *Handler) inspectDeploy(w http.ResponseWriter, r *http.Request) (err err
 
 // RunDeploy has the leader begin or continue a deploy.
 func (h *Handler) RunDeploy(ctx context.Context, in deploys.Request) (satl.DeployStatus, error) {
-	leader, ok := h.Cluster.(deployRunner)
-	if !ok {
-		return satl.DeployStatus{}, errNoDeploys
-	}
-	return leader.RunDeploy(ctx, in)
+	return h.Cluster.RunDeploy(ctx, in)
 }
 
 // Render returns a service as clients see it.

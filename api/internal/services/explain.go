@@ -39,7 +39,7 @@ func (h *Handler) healthExplain(w http.ResponseWriter, r *http.Request) error {
 
 // explain checks a spec as create does, and computes the detection times of its probe.
 func (h *Handler) explain(spec *swarm.ServiceSpec) (satl.Explanation, error) {
-	admitted, err := admit.SpecWith(spec, h.Admit.Images)
+	admitted, err := admit.Spec(spec, h.Admit.Images)
 	if err != nil {
 		return satl.Explanation{}, err
 	}

@@ -29,6 +29,8 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/model/condition"
+	"satld/internal/model/deploys"
+	"satld/internal/model/stacks"
 	"satld/internal/util/fault"
 )
 
@@ -40,6 +42,14 @@ type Cluster interface {
 	FailureReports(serviceID string) ([]cluster.FailureReport, error)
 	// SetTaskReady returns a task to traffic, or withdraws it if ready is false.
 	SetTaskReady(ctx context.Context, taskID string, ready bool) error
+	// Promote continues the rollout of a service whose canaries hold.
+	Promote(ctx context.Context, serviceID string) error
+	// DeployStack has the leader write some services of a stack together.
+	DeployStack(context.Context, stacks.Step) (stacks.Result, error)
+	// RunDeploy has the leader begin or continue a deploy.
+	RunDeploy(context.Context, deploys.Request) (satl.DeployStatus, error)
+	// RecreateDeleted creates those of some directories again that the user has deleted, and returns their paths.
+	RecreateDeleted(ctx context.Context, paths []string) ([]string, error)
 }
 
 // Handler serves services.

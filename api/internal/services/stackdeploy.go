@@ -18,7 +18,6 @@ import (
 	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
 	"satld/api/satl"
-	"satld/cluster"
 	"satld/cluster/objects"
 	"satld/internal/model/replica"
 	"satld/internal/model/stacks"
@@ -27,25 +26,8 @@ import (
 	"satld/swarmspec"
 )
 
-// deployer is a Cluster that can write the services of a stack together.
-type deployer interface {
-	DeployStack(context.Context, stacks.Step) (stacks.Result, error)
-}
-
-// recreator is a Cluster that knows the directories of this node.
-type recreator interface {
-	RecreateDeleted(ctx context.Context, paths []string) ([]string, error)
-}
-
-var (
-	_ deployer  = (*cluster.Node)(nil)
-	_ recreator = (*cluster.Node)(nil)
-)
-
 // longestPath is Linux's PATH_MAX.
 const longestPath = 4096
-
-var errNoReleases = fault.NotSupported("the leader of the cluster keeps no releases of stacks: upgrade all managers")
 
 func (h *Handler) deployStack(w http.ResponseWriter, r *http.Request) error {
 	var in satl.DeployStack
@@ -145,11 +127,10 @@ func (h *Handler) renamed(removed *api.Service, specs []*api.ServiceSpec) *api.S
 
 // recreateDeleted serves satl.DeployStack.Missing, and returns a warning for each directory that it creates.
 func (h *Handler) recreateDeleted(ctx context.Context, missing []string) (warnings []string, _ error) {
-	node, ok := h.Cluster.(recreator)
-	if !ok || len(missing) == 0 {
+	if len(missing) == 0 {
 		return nil, nil
 	}
-	created, err := node.RecreateDeleted(ctx, missing)
+	created, err := h.Cluster.RecreateDeleted(ctx, missing)
 	for _, dir := range created {
 		warnings = append(warnings, fmt.Sprintf("WARNING: directory %s was deleted, and is created again without its files: a task that keeps running sees it after a restart", dir))
 	}
@@ -204,10 +185,6 @@ func (h *Handler) serviceNamed(name string) *api.Service {
 
 // writeStep has the leader write a step with these specs.
 func (h *Handler) writeStep(ctx context.Context, step stacks.Step, specs []*api.ServiceSpec) (satl.StackDeployed, error) {
-	leader, ok := h.Cluster.(deployer)
-	if !ok {
-		return satl.StackDeployed{}, errNoReleases
-	}
 	for _, spec := range specs {
 		encoded, err := spec.Marshal()
 		if err != nil {
@@ -215,6 +192,6 @@ func (h *Handler) writeStep(ctx context.Context, step stacks.Step, specs []*api.
 		}
 		step.Specs = append(step.Specs, encoded)
 	}
-	result, err := leader.DeployStack(ctx, step)
+	result, err := h.Cluster.DeployStack(ctx, step)
 	return satl.StackDeployed{Deploy: step.Deploy, Release: result.Release, IDs: result.IDs}, err
 }

@@ -102,7 +102,7 @@ func (h *Handler) probesOf(svc *api.Service, changed *swarm.ServiceSpec) (spec h
 	stored := svc.Spec
 	if changed != nil {
 		changed.Name = cmp.Or(changed.Name, stored.Annotations.Name)
-		admitted, err := admit.SpecWith(changed, h.Images)
+		admitted, err := admit.Spec(changed, h.Images)
 		if err != nil {
 			return spec, nil, err
 		}

@@ -16,7 +16,6 @@ import (
 
 	"satld/api/internal/httpx"
 	"satld/api/satl"
-	"satld/cluster"
 	"satld/internal/model/replica"
 	"satld/internal/store/limits"
 	"satld/internal/util/fault"
@@ -43,7 +42,7 @@ func (h *Handler) snapshotsOf(ctx context.Context, name string) ([]volume.Snapsh
 	if _, err := h.Volumes.Get(name); err != nil {
 		return nil, err
 	}
-	all, err := h.Catalog.Snapshots(ctx, name)
+	all, err := h.Volumes.AllSnapshots(ctx, name)
 	return all[name], err
 }
 
@@ -107,22 +106,14 @@ func (h *Handler) importArchive(w http.ResponseWriter, r *http.Request) error {
 	return httpx.WriteJSON(w, http.StatusCreated, h.announceCopy(r.Context(), v))
 }
 
-// reporter is a Cluster that can tell the leader about this node's volumes.
-type reporter interface {
-	ReportVolumes(ctx context.Context) error
-}
-
-var _ reporter = (*cluster.Node)(nil)
-
 // announceCopy describes an imported or cloned volume. It first tells the leader about the replicas of such a
 // volume, because a deploy may follow at once.
 func (h *Handler) announceCopy(ctx context.Context, v volume.Volume) satl.Volume {
 	out := h.Catalog.Describe(v)
-	node, reports := h.Cluster.(reporter)
-	if !reports || len(replica.MarksIn(v.Labels)) == 0 {
+	if len(replica.MarksIn(v.Labels)) == 0 {
 		return out
 	}
-	if err := node.ReportVolumes(ctx); err != nil {
+	if err := h.Cluster.ReportVolumes(ctx); err != nil {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("deploy only when this node has reached the leader again, or the service may start without this data: %v", err))
 	}
 	return out

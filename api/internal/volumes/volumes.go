@@ -54,6 +54,8 @@ type Cluster interface {
 	volumeops.Locations
 	Leader() bool
 	LeaderID() string
+	// ReportVolumes tells the leader about this node's volumes.
+	ReportVolumes(ctx context.Context) error
 }
 
 // Handler serves volumes.

@@ -65,13 +65,15 @@ func (c controller) Condition(api.TaskState) (condition.Condition, string, <-cha
 	return c.n.cond, c.n.cond.Why("unhealthy"), c.n.changed.Next()
 }
 
+func (controller) ContainerStatus(context.Context) (*api.ContainerStatus, error) { return nil, nil }
+
 func (controller) Logs(ctx context.Context, p exec.LogPublisher, _ api.LogSubscriptionOptions) error {
 	return p.Publish(ctx, api.LogMessage{})
 }
 
 func start(t *testing.T) (*Agent, *node) {
 	n := new(node)
-	return &Agent{Executor: n, Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), ctx: t.Context(), tasks: map[string]*task{}, unsent: map[string]*api.TaskStatus{}}, n
+	return &Agent{Executor: n, Log: slog.New(slog.DiscardHandler), ctx: t.Context(), tasks: map[string]*task{}, unsent: map[string]*api.TaskStatus{}}, n
 }
 
 // give sends the complete set of tasks, and returns the statuses that the agent then has for the leader.

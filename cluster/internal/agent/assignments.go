@@ -63,7 +63,7 @@ func (a *Agent) assign(m *api.AssignmentsMessage) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if complete {
-		a.sweep(func(id string) bool { return assigned[id] != nil || a.tasks[id] != nil })
+		a.Executor.Sweep(func(id string) bool { return assigned[id] != nil || a.tasks[id] != nil })
 	}
 	for id, t := range a.tasks {
 		switch latest, named := assigned[id]; {

@@ -57,8 +57,8 @@ func (a *Agent) publish(ctx context.Context, broker api.LogBrokerClient, m *api.
 	for seen := map[string]bool{}; ; {
 		a.mu.Lock()
 		for id, t := range a.tasks {
-			source, ok := t.controller.(exec.ControllerLogs)
-			if s := m.Selector; ok && !seen[id] && (slices.Contains(s.TaskIDs, id) || slices.Contains(s.ServiceIDs, t.latest.ServiceID) || slices.Contains(s.NodeIDs, t.latest.NodeID)) {
+			source := t.controller
+			if s := m.Selector; source != nil && !seen[id] && (slices.Contains(s.TaskIDs, id) || slices.Contains(s.ServiceIDs, t.latest.ServiceID) || slices.Contains(s.NodeIDs, t.latest.NodeID)) {
 				seen[id] = true
 				readers.Go(func() {
 					if err := source.Logs(ctx, publisher, *m.Options); err != nil && stream.Context().Err() == nil {

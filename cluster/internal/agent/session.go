@@ -36,11 +36,13 @@ const (
 	stopTimeout = time.Second
 )
 
-// Executor runs tasks, and receives their secrets and configs.
+// Executor runs tasks, and receives their secrets and configs. Its controllers are Controllers.
 type Executor interface {
 	exec.Executor
 	exec.SecretsProvider
 	exec.ConfigsProvider
+	// Sweep stops and removes the tasks from before the agent's start that are not assigned to this node.
+	Sweep(assigned func(taskID string) bool)
 }
 
 // Agent keeps a session with the leader.
@@ -58,7 +60,6 @@ type Agent struct {
 	// UntilLost ends a context when the manager at an address is lost. Heartbeats would take 10 s to tell.
 	UntilLost func(ctx context.Context, addr string) (context.Context, context.CancelFunc)
 	Clones    *clones.Guard
-	Dir       string // see Sweeper
 	Log       *slog.Logger
 
 	// These outlive sessions.

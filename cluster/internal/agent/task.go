@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"os"
 	"time"
 
 	"github.com/moby/swarmkit/v2/agent/exec"
@@ -30,18 +29,21 @@ const (
 	settledAfter = time.Minute
 )
 
-// Observable is a controller that knows the condition of its task.
-type Observable interface {
-	// Condition returns it, with the text for Status.Err of a task in a state that is not final. The
+// Controller runs one task.
+type Controller interface {
+	exec.Controller
+	exec.ContainerStatuser
+	exec.ControllerLogs
+	// Condition returns the task's condition, with the text for Status.Err in a state that is not final. The
 	// channel is closed when they may have changed.
 	Condition(state api.TaskState) (c condition.Condition, text string, changed <-chan struct{})
 }
 
 // task is a task that is assigned to this node. One goroutine owns it: see Agent.run.
 type task struct {
-	controller exec.Controller // nil if the executor has refused it
-	wake       chan struct{}   // latest has changed
-	condemned  time.Time       // since when it is to be replaced
+	controller Controller    // nil if the executor has refused it
+	wake       chan struct{} // latest has changed
+	condemned  time.Time     // since when it is to be replaced
 	// These are guarded by Agent.mu, and replaced, not modified.
 	latest    *api.Task // the assignment; nil once the task is removed
 	status    *api.TaskStatus
@@ -54,7 +56,7 @@ func (a *Agent) add(assigned *api.Task) *task {
 	a.tasks[assigned.ID] = t
 	controller, status, err := exec.Resolve(a.ctx, assigned, a.Executor)
 	if err == nil {
-		t.controller = controller
+		t.controller = controller.(Controller) // SwarmKit fixes the type of the result
 	}
 	a.running.Go(func() {
 		if err != nil {
@@ -85,7 +87,6 @@ func (a *Agent) run(t *task, current api.Task) {
 		}
 	}
 	defer func() { check("release", t.controller.Close()) }()
-	check("record", a.remember(&current))
 	if current.Status.State > api.TaskStateRunning { // the leader may have given up on it while this node was away
 		check("stop", t.controller.Shutdown(a.ctx))
 	}
@@ -126,7 +127,7 @@ func (a *Agent) run(t *task, current api.Task) {
 		}
 		interrupt()
 		if removed {
-			check("remove", errors.Join(t.controller.Remove(a.ctx), os.RemoveAll(a.file(current.ID))))
+			check("remove", t.controller.Remove(a.ctx))
 			return
 		}
 		if current.Status, pause = *status, 0; errors.Is(err, exec.ErrTaskRetry) {
@@ -138,22 +139,18 @@ func (a *Agent) run(t *task, current api.Task) {
 // watch reports a task's status with its condition, and says when to do that again.
 func (a *Agent) watch(t *task, current *api.Task) (changed <-chan struct{}, due <-chan time.Time) {
 	status := current.Status
-	if o, ok := t.controller.(Observable); ok {
-		c, text, next := o.Condition(status.State)
-		if c.Put(&status); status.State <= api.TaskStateRunning {
-			if c.Stop == condition.Ended || current.DesiredState >= api.TaskStateShutdown {
-				return next, nil // the final status follows, and a write now would delay it
-			}
-			if c.Health != condition.Replaceable {
-				t.condemned = time.Time{}
-			} else if t.condemned = cmp.Or(t.condemned, time.Now()); time.Since(t.condemned) < failureDelay {
-				return next, time.After(failureDelay - time.Since(t.condemned))
-			}
-			status.Err, changed = text, next
-			a.renewProcess(t, &status)
+	c, text, next := t.controller.Condition(status.State)
+	if c.Put(&status); status.State <= api.TaskStateRunning {
+		if c.Stop == condition.Ended || current.DesiredState >= api.TaskStateShutdown {
+			return next, nil // the final status follows, and a write now would delay it
 		}
-	} else {
-		status.AppliedBy = ""
+		if c.Health != condition.Replaceable {
+			t.condemned = time.Time{}
+		} else if t.condemned = cmp.Or(t.condemned, time.Now()); time.Since(t.condemned) < failureDelay {
+			return next, time.After(failureDelay - time.Since(t.condemned))
+		}
+		status.Err, changed = text, next
+		a.renewProcess(t, &status)
 	}
 	a.report(t, status)
 	return changed, nil
@@ -161,11 +158,10 @@ func (a *Agent) watch(t *task, current *api.Task) (changed <-chan struct{}, due 
 
 // renewProcess gives the status of a running task its present process. A container can start again during one call of its controller.
 func (a *Agent) renewProcess(t *task, status *api.TaskStatus) {
-	container, ok := t.controller.(exec.ContainerStatuser)
-	if !ok || status.State != api.TaskStateRunning {
+	if status.State != api.TaskStateRunning {
 		return
 	}
-	now, err := container.ContainerStatus(a.ctx)
+	now, err := t.controller.ContainerStatus(a.ctx)
 	if err == nil && now != nil && now.PID != 0 { // otherwise the status of the last call stays
 		status.RuntimeStatus = &api.TaskStatus_Container{Container: now}
 	}

@@ -102,3 +102,7 @@ type apiImages struct {
 func (a apiImages) Get(ref string) (image.Image, error) { return a.own.Get(ref) }
 func (apiImages) Pin(string) (string, bool)             { return "", false }
 func (apiImages) Driver(string) string                  { return "fake" }
+
+func (apiImages) Layers(string) (fstree.Stack, error)         { return nil, errors.ErrUnsupported }
+func (apiImages) Manifests(string) (image.Manifests, error)   { return nil, errdefs.ErrNotImplemented }
+func (apiImages) KeepManifests(string, image.Manifests) error { return errdefs.ErrNotImplemented }

@@ -194,3 +194,5 @@ func (fakeNetworks) CloseIdle(string)                                   {}
 func (fakeNetworks) DialInside(context.Context, string, netip.AddrPort) (net.Conn, error) {
 	return nil, errors.ErrUnsupported // no task is on a LAN
 }
+
+func (fakeNetworks) VIP(string, string) netip.Addr { return netip.Addr{} }
