@@ -232,3 +232,6 @@ func (r *Redirector) holds(ctx context.Context) (bool, error) {
 	}
 	return true, nil
 }
+
+// Watch implements traffic.Redirector. pf reports no changes, so only Audit finds them.
+func (*Redirector) Watch(context.Context, func()) error { return nil }

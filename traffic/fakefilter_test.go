@@ -52,6 +52,8 @@ func (f *fakeFilter) Apply(ctx context.Context, r redirect.Rules) error {
 	return nil
 }
 
+func (*fakeFilter) Watch(context.Context, func()) error { return nil }
+
 func (f *fakeFilter) Audit(ctx context.Context) (bool, error) {
 	f.mu.Lock()
 	looks := f.looks

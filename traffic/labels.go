@@ -13,13 +13,13 @@ import (
 // EngineLabels returns what the cluster should know about the published ports of this node.
 func (t *Table) EngineLabels() map[string]string {
 	labels := make(map[string]string)
-	if r, ok := t.cfg.Redirector.(interface{ Taken() []string }); ok {
-		if ports := r.Taken(); len(ports) > 0 {
+	if t.cfg.Forwarder != nil {
+		if ports := t.cfg.Forwarder.Taken(); len(ports) > 0 {
 			labels[platform.TakenPortsLabel] = strings.Join(ports, " ")
 		}
 	}
-	if r, ok := t.cfg.Redirector.(interface{ Drops() string }); ok {
-		if drops := r.Drops(); drops != "" {
+	if t.cfg.Drops != nil {
+		if drops := t.cfg.Drops(); drops != "" {
 			labels[hostdrops.Label] = drops
 		}
 	}

@@ -46,18 +46,17 @@ func (t *Table) Run(ctx context.Context) error {
 	return nil
 }
 
-// resume lets a Resumer serve the backends that are known. Services do not fail open yet:
+// resume lets the Forwarder serve the backends that are known. Services do not fail open yet:
 // they may have healthy tasks on other nodes.
 func (t *Table) resume(ctx context.Context) {
-	r, ok := t.cfg.Redirector.(Resumer)
-	if !ok {
+	if t.cfg.Forwarder == nil {
 		return
 	}
 	backends := t.Backends()
 	for i := range backends {
 		backends[i].FailOpen = false
 	}
-	if err := r.Resume(ctx, Plan(backends, nil)); err != nil {
+	if err := t.cfg.Forwarder.Resume(ctx, Plan(backends, nil)); err != nil {
 		t.log.Warn("published ports are not served until other nodes have reported", "err", err)
 	}
 }
@@ -121,13 +120,9 @@ func (r *reconciler) run(ctx context.Context) {
 	}
 }
 
-// watch nudges lost whenever a Watcher reports that the rules may be gone.
+// watch nudges lost whenever the Redirector reports that the rules may be gone.
 func (r *reconciler) watch(ctx context.Context, lost chan<- struct{}) {
-	w, ok := r.table.cfg.Redirector.(Watcher)
-	if !ok {
-		return
-	}
-	if err := w.Watch(ctx, func() { loop.Nudge(lost) }); err != nil {
+	if err := r.table.cfg.Redirector.Watch(ctx, func() { loop.Nudge(lost) }); err != nil {
 		r.table.log.Warn("cannot watch packet filter; only the periodic audit repairs it", "err", err)
 	}
 }

@@ -33,8 +33,9 @@ func (f *fakeAddresses) Claims() (network.Claims, map[string]network.Service) {
 	f.reads++
 	return f.claims, f.services
 }
-func (f *fakeAddresses) NamedVIP(string, string) netip.Addr { return f.vip }
-func (f *fakeAddresses) Used([]netip.Addr)                  {}
+func (f *fakeAddresses) NamedVIP(string, string) netip.Addr                      { return f.vip }
+func (f *fakeAddresses) Used([]netip.Addr)                                       {}
+func (f *fakeAddresses) Relay(context.Context, []netip.Addr, []netip.Addr) error { return nil }
 func (f *fakeAddresses) Take(_ context.Context, taken, _ []netip.Addr) error {
 	f.taken = taken
 	return nil

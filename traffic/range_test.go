@@ -36,6 +36,9 @@ type postponingFilter struct {
 	proceed chan struct{}
 }
 
+func (postponingFilter) Resume(context.Context, redirect.Rules) error { return nil }
+func (postponingFilter) Taken() []string                              { return nil }
+
 func (f postponingFilter) AwaitPorts(_ context.Context, ports []redirect.Port) error {
 	if slices.ContainsFunc(ports, func(p redirect.Port) bool { return p.Published == firstOfRange }) {
 		<-f.proceed
@@ -71,7 +74,7 @@ func TestOnlyItsOwnServiceWaitsForARange(t *testing.T) {
 		}
 	}, func(c *Config) {
 		f.proceed = make(chan struct{})
-		c.Redirector = f
+		c.Redirector, c.Forwarder = f, f
 	})
 }
 

@@ -30,13 +30,6 @@ func RelayOf(b Backend, e Endpoint) Relay {
 	return Relay{Addr: e.Addr, Addr6: e.Addr6, NetworkID: e.NetworkID, ServiceID: b.ServiceID, Slot: network.SlotOf(b.Slot, b.NodeID), Published: e.Nameless}
 }
 
-// relayer is implemented by Addresses that can receive other nodes' packets.
-type relayer interface {
-	Relay(ctx context.Context, addrs, ended []netip.Addr) error
-}
-
-var _ relayer = (*network.Manager)(nil)
-
 // SetRelays replaces the relays. It does not wait for the packet filter.
 func (t *Table) SetRelays(relays []Relay) {
 	next := make(map[netip.Addr]Relay, len(relays))
@@ -90,8 +83,8 @@ func (p *planner) planRelayed() {
 // relay draws the packets of other nodes for the relayed addresses to the host. A failure harms only nodes
 // without a daemon, so it holds up no withdrawal.
 func (r *reconciler) relay(ctx context.Context, v redirect.Virtual) {
-	addresses, ok := r.table.cfg.Addresses.(relayer)
-	if !ok || r.written != nil && slices.Equal(r.relayed, v.Relayed) && (!r.flushed || len(v.Relayed) == 0) {
+	addresses := r.table.cfg.Addresses
+	if addresses == nil || r.written != nil && slices.Equal(r.relayed, v.Relayed) && (!r.flushed || len(v.Relayed) == 0) {
 		return
 	}
 	r.relayed, r.flushed = v.Relayed, false

@@ -17,6 +17,9 @@ type resumer struct {
 	resumed []redirect.Pool
 }
 
+func (*resumer) AwaitPorts(context.Context, []redirect.Port) error { return nil }
+func (*resumer) Taken() []string                                   { return nil }
+
 func (r *resumer) Resume(_ context.Context, rules redirect.Rules) error {
 	r.resumed = rules.Pools
 	return nil
@@ -26,7 +29,7 @@ func (r *resumer) Resume(_ context.Context, rules redirect.Rules) error {
 func TestResume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &resumer{}
-		table := New(Config{Redirector: f, SettleRemote: 5 * time.Second})
+		table := New(Config{Redirector: f, Forwarder: f, SettleRemote: 5 * time.Second})
 		sick := remoteBackend("b", "10.89.1.3", false)
 		sick.ServiceID, sick.Ports[0].Published, sick.Unhealthy, sick.FailOpen = "s2", 8081, true, true
 		for _, b := range []Backend{remoteBackend("a", "10.89.1.2", true), sick} {

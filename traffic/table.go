@@ -26,6 +26,10 @@ type Config struct {
 	// Redirector writes the packet filter. If it is nil (--redirect off), there is
 	// none to write, and every change takes effect at once.
 	Redirector Redirector
+	// Forwarder is nil if the packet filter serves all ports.
+	Forwarder Forwarder
+	// Drops returns the value of hostdrops.Label; optional.
+	Drops func() string
 	// Subnets returns the container networks; optional. Call Nudge when they change.
 	Subnets func() []redirect.Subnet
 	// Tunnels says who may send to the overlay networks; optional. Call Nudge when that changes.
@@ -239,7 +243,7 @@ func (t *Table) Remove(ctx context.Context, containerID string) error {
 	return nil
 }
 
-// Flush waits until the packet filter holds all changes so far, or ctx is done. It does not wait for a Postponer: see FlushPorts.
+// Flush waits until the packet filter holds all changes so far, or ctx is done. It does not wait for the Forwarder: see FlushPorts.
 func (t *Table) Flush(ctx context.Context) error { return t.progress.wait(ctx, t.Generation()) }
 
 func (t *Table) logServing(b Backend, serving bool) {
@@ -404,3 +408,6 @@ func (NoRedirector) Cut(context.Context, []redirect.Flow) error { return nil }
 
 // Clear implements Redirector.
 func (NoRedirector) Clear(context.Context) error { return nil }
+
+// Watch implements Redirector.
+func (NoRedirector) Watch(context.Context, func()) error { return nil }

@@ -130,25 +130,19 @@ type Redirector interface {
 	Cut(ctx context.Context, flows []redirect.Flow) error
 	// Clear removes everything of ours from the filter.
 	Clear(ctx context.Context) error
-}
-
-// Resumer is implemented by a Redirector that serves some ports outside the packet filter, where
-// the last daemon may have left nothing that serves them.
-type Resumer interface {
-	// Resume serves these ports before the first Apply, which waits for reports of other
-	// nodes. The rules have the endpoints of this node only.
-	Resume(ctx context.Context, rules redirect.Rules) error
-}
-
-// Postponer is implemented by a Redirector whose Apply can return before it has changed a long range of ports, so that
-// the changes of other services need not wait for that.
-type Postponer interface {
-	// AwaitPorts waits until some ports are served as the last Apply requires, or ctx is done.
-	AwaitPorts(ctx context.Context, ports []redirect.Port) error
-}
-
-// Watcher is implemented by a Redirector that learns at once when another program removes its rules.
-type Watcher interface {
-	// Watch calls lost whenever the rules may be gone, until ctx ends. lost does not block.
+	// Watch calls lost whenever another program may have removed the rules, until ctx ends. lost does not
+	// block. It returns at once if the filter does not report that.
 	Watch(ctx context.Context, lost func()) error
+}
+
+// Forwarder serves some ports outside the packet filter. It gets its rules through the Redirector.
+type Forwarder interface {
+	// Resume serves these ports before the first Apply, which waits for reports of other nodes: the
+	// last daemon may have left nothing that serves them. The rules have the endpoints of this node only.
+	Resume(ctx context.Context, rules redirect.Rules) error
+	// AwaitPorts waits until some ports are served as the last Apply requires, or ctx is done. Apply can
+	// return before it has changed a long range, so that the changes of other services need not wait.
+	AwaitPorts(ctx context.Context, ports []redirect.Port) error
+	// Taken returns the published ports that other processes of the host have.
+	Taken() []string
 }

@@ -21,6 +21,8 @@ type Addresses interface {
 	Claims() (network.Claims, map[string]network.Service)
 	NamedVIP(serviceID, networkID string) netip.Addr
 	Take(ctx context.Context, taken, attracted []netip.Addr) error
+	// Relay draws the packets of other nodes for some addresses to the host.
+	Relay(ctx context.Context, addrs, ended []netip.Addr) error
 	// Used reports addresses through which clients have reached a service. It must not block.
 	Used(addrs []netip.Addr)
 }

@@ -39,13 +39,13 @@ func (t *Table) FlushPorts(ctx context.Context, containerID string) error {
 	return t.await(ctx, gen, r.Ports)
 }
 
-// await waits until the packet filter holds generation gen, and a Postponer has changed some ports.
+// await waits until the packet filter holds generation gen, and the Forwarder has changed some ports.
 func (t *Table) await(ctx context.Context, gen uint64, ports []redirect.Port) error {
 	if err := t.progress.wait(ctx, gen); err != nil {
 		return err
 	}
-	if p, ok := t.cfg.Redirector.(Postponer); ok {
-		return p.AwaitPorts(ctx, ports)
+	if t.cfg.Forwarder != nil {
+		return t.cfg.Forwarder.AwaitPorts(ctx, ports)
 	}
 	return nil
 }

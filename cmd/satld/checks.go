@@ -54,9 +54,9 @@ func (c Config) findings(ctx context.Context, u checkup) []finding.Finding {
 func (d *daemon) findings() []finding.Finding {
 	ctx := context.Background()
 	u := checkup{runtime: d.host.runtime.Findings(), networks: d.host.networks.Check(ctx, d.cfg.networks(d.log))}
-	if r, ok := d.host.redirect.(*withForwarder); ok {
+	if r := d.host.serving; r != nil {
 		u.served, u.served6 = r.proxiedPorts()
-		if filter, ok := r.Redirector.(*nft.Redirector); ok {
+		if filter, ok := r.packetFilter.(*nft.Redirector); ok {
 			u.nft = filter.Finding
 		}
 	}

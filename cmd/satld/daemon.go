@@ -208,7 +208,7 @@ func (d *daemon) openTraffic(ctx context.Context) {
 	d.senders = senders.Open(filepath.Join(d.cfg.StateDir, "network", "senders.json"), hasTunnels, func() { d.traffic.Nudge() }, d.log)
 	d.traffic = traffic.New(traffic.Config{
 		Addresses: addresses, WatchDraining: d.cfg.Redirect == "pf",
-		Redirector: d.host.redirect, Logger: d.log, Registerer: d.metrics, SettleRemote: settleRemote,
+		Redirector: d.host.redirect, Forwarder: d.host.forwarder(), Drops: d.host.drops, Logger: d.log, Registerer: d.metrics, SettleRemote: settleRemote,
 		Subnets: func() []redirect.Subnet { return subnets(d.host.networks) },
 		Tunnels: func() redirect.Tunnels { return tunnelRules(d.host.networks.Inlets(), d.senders) },
 		Network: func(id string) traffic.Network { return namedNetwork(d.host.networks, id) },
@@ -383,7 +383,7 @@ func (d *daemon) run(ctx context.Context) error {
 	lower.Go(func() error {
 		return (&volume.Scheduler{Volumes: d.volumes, Take: d.exec.SnapshotVolume, Events: d.events, Logger: d.log}).Run(lowerCtx)
 	})
-	if r, ok := d.host.redirect.(interface{ Run(context.Context) error }); ok {
+	if r := d.host.serving; r != nil {
 		lower.Go(func() error { return r.Run(lowerCtx) })
 	}
 

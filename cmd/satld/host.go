@@ -31,6 +31,7 @@ type host struct {
 	registries *registries.Client
 	networks   *network.Manager
 	redirect   traffic.Redirector
+	serving    *withForwarder // the same; nil if --redirect serves no ports
 }
 
 type redirectorFunc func(context.Context, Config, *network.Manager, *slog.Logger) (traffic.Redirector, error)
@@ -80,8 +81,8 @@ func openHost(ctx context.Context, cfg Config, log *slog.Logger, openRedirector 
 	if h.runtime, err = jail.Open(ctx, jail.Config{StateDir: cfg.StateDir, RuntimePath: cfg.Runtime, CgroupParent: cfg.CgroupParent, Logger: log}); err != nil {
 		return nil, err
 	}
-	if r, ok := h.redirect.(*withForwarder); ok {
-		r.forwarder.UseShims(h.runtime)
+	if h.serving, _ = h.redirect.(*withForwarder); h.serving != nil {
+		h.serving.forwarder.UseShims(h.runtime)
 	} else if err := forward.Release(ctx, h.runtime); err != nil {
 		log.Warn("ports of a daemon with another --redirect may still be open", "err", err)
 	}
@@ -112,13 +113,13 @@ func (h *host) trafficStatus(table *traffic.Table) string {
 	if err := table.Health(); err != nil {
 		problems = append(problems, err.Error())
 	}
-	if r, ok := h.redirect.(*withForwarder); ok {
+	if r := h.serving; r != nil {
 		problems = append(problems, r.forwarder.Warnings()...)
 	}
 	return strings.Join(problems, "; ")
 }
 
-// filterProblem returns why pf ignores satld's rules or blocks published ports, or "". On Linux, withForwarder.Drops reports other firewalls.
+// filterProblem returns why pf ignores satld's rules or blocks published ports, or "". On Linux, drops reports other firewalls.
 func (h *host) filterProblem() string {
 	if filter := h.pf(); filter != nil {
 		return filter.Problem()
@@ -126,12 +127,28 @@ func (h *host) filterProblem() string {
 	return ""
 }
 
-// filterProblemChanged returns a channel that gets a value after filterProblem or withForwarder.Drops has changed.
+// drops returns the value of hostdrops.Label.
+func (h *host) drops() string {
+	if h.serving == nil || h.serving.others == nil {
+		return ""
+	}
+	return h.serving.others.Label()
+}
+
+// forwarder returns nil if --redirect serves no ports.
+func (h *host) forwarder() traffic.Forwarder {
+	if h.serving == nil {
+		return nil
+	}
+	return h.serving.forwarder
+}
+
+// filterProblemChanged returns a channel that gets a value after filterProblem or drops has changed.
 func (h *host) filterProblemChanged() <-chan struct{} {
 	if filter := h.pf(); filter != nil {
 		return filter.ProblemChanged()
 	}
-	if r, ok := h.redirect.(*withForwarder); ok && r.others != nil {
+	if r := h.serving; r != nil && r.others != nil {
 		return r.others.Changed()
 	}
 	return nil
@@ -147,8 +164,8 @@ func (h *host) ruleset() api.Ruleset {
 
 // pf returns nil unless pf redirects the published ports.
 func (h *host) pf() (filter *pf.Redirector) {
-	if r, ok := h.redirect.(*withForwarder); ok {
-		filter, _ = r.Redirector.(*pf.Redirector)
+	if r := h.serving; r != nil {
+		filter, _ = r.packetFilter.(*pf.Redirector)
 	}
 	return filter
 }

@@ -46,5 +46,5 @@ func newPF(ctx context.Context, cfg Config, networks *network.Manager, log *slog
 		}
 		return pf.HostAddrs()
 	}})
-	return &withForwarder{Redirector: filter, forwarder: local}, nil
+	return &withForwarder{packetFilter: filter, forwarder: local}, nil
 }

@@ -35,13 +35,20 @@ func newRedirector(ctx context.Context, cfg Config, networks *network.Manager, l
 		return nil, err
 	}
 	bridges := func(ctx context.Context) []string { return networks.Check(ctx, cfg.networks(log)).Bridges }
-	return &withForwarder{Redirector: filter, forwarder: forwarder, others: firewall.NewWatcher(bridges, log)}, nil
+	return &withForwarder{packetFilter: filter, forwarder: forwarder, others: firewall.NewWatcher(bridges, log)}, nil
+}
+
+// packetFilter is nftables or pf.
+type packetFilter interface {
+	traffic.Redirector
+	// Established counts some of the TCP connections that it tracks.
+	Established(ctx context.Context, counts func(redirect.Connection) bool) (int, error)
 }
 
 // withForwarder redirects connections with a packet filter, and forwards those that the
 // filter cannot redirect.
 type withForwarder struct {
-	traffic.Redirector
+	packetFilter
 	forwarder *forward.Forwarder
 	others    *firewall.Watcher               // nil with pf
 	pools     atomic.Pointer[[]redirect.Pool] // of the last Apply
@@ -51,24 +58,14 @@ type withForwarder struct {
 // withdrawn task leaves it even if the packet filter hangs.
 func (r *withForwarder) Apply(ctx context.Context, rules redirect.Rules) error {
 	r.pools.Store(&rules.Pools)
-	return errors.Join(r.forwarder.Apply(ctx, rules), r.Redirector.Apply(ctx, rules))
-}
-
-// Resume implements traffic.Resumer.
-func (r *withForwarder) Resume(ctx context.Context, rules redirect.Rules) error {
-	return r.forwarder.Resume(ctx, rules)
-}
-
-// AwaitPorts implements traffic.Postponer.
-func (r *withForwarder) AwaitPorts(ctx context.Context, ports []redirect.Port) error {
-	return r.forwarder.AwaitPorts(ctx, ports)
+	return errors.Join(r.forwarder.Apply(ctx, rules), r.packetFilter.Apply(ctx, rules))
 }
 
 // Cut ends the given flows in both. Neither waits for the other.
 func (r *withForwarder) Cut(ctx context.Context, flows []redirect.Flow) error {
 	forwarded := make(chan error, 1)
 	go func() { forwarded <- r.forwarder.Cut(ctx, flows) }()
-	return errors.Join(r.Redirector.Cut(ctx, flows), <-forwarded)
+	return errors.Join(r.packetFilter.Cut(ctx, flows), <-forwarded)
 }
 
 // mostChecked limits the IPv6 ports that are checked, and so named in a finding. A node can have thousands.
@@ -91,25 +88,6 @@ func (r *withForwarder) proxiedPorts() (ipv4, ipv6 []firewall.Port) {
 		}
 	}
 	return ipv4, ipv6
-}
-
-// Watch implements traffic.Watcher. Only nftables reports changes.
-func (r *withForwarder) Watch(ctx context.Context, lost func()) error {
-	if w, ok := r.Redirector.(traffic.Watcher); ok {
-		return w.Watch(ctx, lost)
-	}
-	return nil
-}
-
-// Taken returns the published ports that other processes of the host have.
-func (r *withForwarder) Taken() []string { return r.forwarder.Taken() }
-
-// Drops returns the value of hostdrops.Label.
-func (r *withForwarder) Drops() string {
-	if r.others == nil {
-		return ""
-	}
-	return r.others.Label()
 }
 
 // Run forwards connections, and watches the host's other firewalls, until ctx ends.

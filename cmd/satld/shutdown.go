@@ -127,7 +127,7 @@ func (d *daemon) shutdownProgress() satl.ShutdownProgress {
 
 // pools returns those that the packet filter was last given.
 func (d *daemon) pools() []redirect.Pool {
-	if r, ok := d.host.redirect.(*withForwarder); ok {
+	if r := d.host.serving; r != nil {
 		if pools := r.pools.Load(); pools != nil {
 			return *pools
 		}
@@ -147,24 +147,15 @@ func (d *daemon) portEndpoints(p porthealth.Port) (endpoints []netip.AddrPort, c
 	return nil, current
 }
 
-// connectionCounter is a packet filter that tracks connections.
-type connectionCounter interface {
-	Established(ctx context.Context, counts func(redirect.Connection) bool) (int, error)
-}
-
 // openConnections counts the TCP connections through published ports.
 func (d *daemon) openConnections(ctx context.Context) (int, error) {
 	pools := d.pools()
 	if len(pools) == 0 {
 		return 0, nil
 	}
-	filter, ok := d.host.redirect.(*withForwarder).Redirector.(connectionCounter)
-	if !ok {
-		return 0, errors.ErrUnsupported
-	}
 	local, err := pf.HostAddrs()
 	if err != nil {
 		return 0, fmt.Errorf("list addresses of the host: %w", err)
 	}
-	return filter.Established(ctx, func(c redirect.Connection) bool { return c.Through(pools, local) })
+	return d.host.serving.Established(ctx, func(c redirect.Connection) bool { return c.Through(pools, local) })
 }

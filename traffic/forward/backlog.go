@@ -95,7 +95,7 @@ func (f *Forwarder) advance() bool {
 	return true
 }
 
-// AwaitPorts implements traffic.Postponer: it waits until the sockets of some ports are as the last Apply
+// AwaitPorts implements traffic.Forwarder: it waits until the sockets of some ports are as the last Apply
 // requires, or ctx is done.
 func (f *Forwarder) AwaitPorts(ctx context.Context, ports []redirect.Port) error {
 	for {

@@ -37,3 +37,8 @@ func (*conntrack) close()                               {}
 func (*standby) close()                                 {}
 func (*Redirector) removeStandby() error                { return nil }
 func (*Redirector) updateStandby(difference)            {}
+
+// Established is only implemented on Linux.
+func (r *Redirector) Established(context.Context, func(redirect.Connection) bool) (int, error) {
+	return 0, errors.ErrUnsupported
+}

@@ -17,7 +17,7 @@ import (
 // tableHandle is NFTA_TABLE_HANDLE, a number that differs for each table that is created.
 const tableHandle = 4
 
-// Watch implements traffic.Watcher. It calls lost when a transaction has deleted or replaced one of the
+// Watch implements traffic.Redirector. It calls lost when a transaction has deleted or replaced one of the
 // tables, as `nft flush ruleset` does. Other transactions cost one request to the kernel for each table.
 func (r *Redirector) Watch(ctx context.Context, lost func()) error {
 	commits, err := subscribe()

@@ -34,6 +34,7 @@ func (f *brokenFilter) Apply(context.Context, redirect.Rules) error {
 
 func (*brokenFilter) Audit(context.Context) (bool, error)        { return true, nil }
 func (*brokenFilter) Cut(context.Context, []redirect.Flow) error { return nil }
+func (*brokenFilter) Watch(context.Context, func()) error        { return nil }
 func (*brokenFilter) Clear(context.Context) error                { return nil }
 
 func TestStatusOfPacketFilterThatCannotBeWritten(t *testing.T) {

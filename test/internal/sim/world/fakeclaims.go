@@ -80,5 +80,6 @@ func (f fakeClaims) NamedVIP(serviceID, networkID string) (vip netip.Addr) {
 	return vip
 }
 
-func (fakeClaims) Take(context.Context, []netip.Addr, []netip.Addr) error { return nil }
-func (fakeClaims) Used([]netip.Addr)                                      {}
+func (fakeClaims) Take(context.Context, []netip.Addr, []netip.Addr) error  { return nil }
+func (fakeClaims) Relay(context.Context, []netip.Addr, []netip.Addr) error { return nil }
+func (fakeClaims) Used([]netip.Addr)                                       {}

@@ -52,6 +52,7 @@ func (f fakeFilter) Apply(_ context.Context, rules redirect.Rules) error {
 
 func (fakeFilter) Audit(context.Context) (bool, error)        { return true, nil }
 func (fakeFilter) Cut(context.Context, []redirect.Flow) error { return nil }
+func (fakeFilter) Watch(context.Context, func()) error        { return nil }
 func (fakeFilter) Clear(context.Context) error                { return errors.ErrUnsupported }
 
 // pool returns the processes to which the machine sends the requests for a service. An address
