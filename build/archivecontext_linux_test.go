@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/fstest"
 	"time"
+
+	"satld/build/request"
 )
 
 func TestContextWithExtendedHeader(t *testing.T) {
@@ -27,7 +29,7 @@ func TestContextWithExtendedHeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		archive := io.MultiReader(&head, contextOf(t, "FROM scratch\nCOPY "+first.Name+" /\n"))
-		if _, err := b.Build(t.Context(), io.NopCloser(archive), Options{}, io.Discard); err != nil {
+		if _, err := b.Build(t.Context(), io.NopCloser(archive), request.Options{}, io.Discard); err != nil {
 			t.Errorf("%s: %.200v", name, err)
 		}
 	}
@@ -53,7 +55,7 @@ func TestSpecialFilesInContext(t *testing.T) {
 		if err := errors.Join(err, w.Close()); err != nil {
 			t.Fatal(err)
 		}
-		_, err = b.Build(t.Context(), io.NopCloser(&archive), Options{}, io.Discard)
+		_, err = b.Build(t.Context(), io.NopCloser(&archive), request.Options{}, io.Discard)
 		if want := files[0].Name + ": it is a named pipe"; err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"golang.org/x/sys/unix"
 
+	"satld/build/request"
 	"satld/image"
 	"satld/internal/host/mounttable"
 	"satld/internal/model/events"
@@ -95,7 +96,7 @@ func TestPrivateBaseImage(t *testing.T) {
 	images, b := openBuilder(t, t.TempDir(), Config{Networks: noNetworks{}})
 	defer closeBuilder(t, images, b)
 	build := func(auth func(string) image.Auth) (string, error) {
-		return b.Build(t.Context(), contextOf(t, "FROM "+ref.Name()+"\nCOPY file /\n"), Options{Tags: []string{"made:1"}, Auth: auth}, io.Discard)
+		return b.Build(t.Context(), contextOf(t, "FROM "+ref.Name()+"\nCOPY file /\n"), request.Options{Tags: []string{"made:1"}, Auth: auth}, io.Discard)
 	}
 	if _, err := build(nil); err == nil || !strings.Contains(err.Error(), "unauthorized") && !strings.Contains(err.Error(), "authentication") {
 		t.Errorf("without credentials: %v", err)
@@ -122,7 +123,7 @@ func TestDamagedCache(t *testing.T) {
 	build := func() string {
 		t.Helper()
 		var out strings.Builder
-		id, err := b.Build(context.Background(), contextOf(t, "FROM scratch\nCOPY file /\n"), Options{Tags: []string{"made:1"}}, &out)
+		id, err := b.Build(context.Background(), contextOf(t, "FROM scratch\nCOPY file /\n"), request.Options{Tags: []string{"made:1"}}, &out)
 		if err != nil {
 			t.Fatalf("%v\n%s", err, out.String())
 		}
@@ -164,7 +165,7 @@ func TestFullDisk(t *testing.T) {
 	defer closeBuilder(t, images, b)
 	build := func(copies int) error {
 		dockerfile := "FROM scratch\n" + strings.Repeat("WORKDIR next\nCOPY large .\n", copies)
-		_, err := b.Build(t.Context(), contextOf(t, dockerfile, [2]string{"large", strings.Repeat("x", 4<<20)}), Options{Tags: []string{"made:1"}}, io.Discard)
+		_, err := b.Build(t.Context(), contextOf(t, dockerfile, [2]string{"large", strings.Repeat("x", 4<<20)}), request.Options{Tags: []string{"made:1"}}, io.Discard)
 		return err
 	}
 	for range 3 {
@@ -199,7 +200,7 @@ func TestEmptyRun(t *testing.T) {
 	images, b := openBuilder(t, t.TempDir(), Config{Networks: noNetworks{}})
 	defer closeBuilder(t, images, b)
 	build := func(dockerfile string) error {
-		_, err := b.Build(t.Context(), contextOf(t, dockerfile), Options{}, io.Discard)
+		_, err := b.Build(t.Context(), contextOf(t, dockerfile), request.Options{}, io.Discard)
 		return err
 	}
 	for _, dockerfile := range []string{"FROM scratch\nCOPY file /\nRUN []\n", "FROM scratch\nPKG nginx\nrun [ ]\n"} {

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/buildkit/client"
 	"github.com/tonistiigi/fsutil"
 
+	"satld/build/request"
 	"satld/test/nettest"
 )
 
@@ -17,7 +18,7 @@ import (
 func TestContainerfileInsteadOfDockerfile(t *testing.T) {
 	images, b := openBuilder(t, t.TempDir(), Config{Networks: noNetworks{}})
 	defer closeBuilder(t, images, b)
-	c, _, done, err := b.begin(t.Context(), nil, Options{})
+	c, _, done, err := b.begin(t.Context(), nil, request.Options{})
 	nettest.Must(t, err)
 	defer func() { nettest.Must(t, done()) }()
 	for _, ignoreFile := range []string{".containerignore", "Containerfile.containerignore", "Containerfile.dockerignore"} {

@@ -15,6 +15,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	"github.com/tonistiigi/fsutil"
 
+	"satld/build/request"
 	"satld/test/testutil"
 )
 
@@ -22,7 +23,7 @@ import (
 func newSolver(t *testing.T) *client.Client {
 	images, b := openBuilder(t, t.TempDir(), Config{Networks: noNetworks{}})
 	t.Cleanup(func() { closeBuilder(t, images, b) })
-	c, _, done, err := b.begin(context.WithoutCancel(t.Context()), nil, Options{})
+	c, _, done, err := b.begin(context.WithoutCancel(t.Context()), nil, request.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

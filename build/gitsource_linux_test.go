@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/moby/buildkit/client"
+
+	"satld/build/request"
 )
 
 func TestGitStaysInItsCheckout(t *testing.T) {
@@ -40,7 +42,7 @@ func TestGitStaysInItsCheckout(t *testing.T) {
 	defer server.Close()
 
 	// build returns /file of the result.
-	build := func(archive io.ReadCloser, o Options, named string) ([]byte, error) {
+	build := func(archive io.ReadCloser, o request.Options, named string) ([]byte, error) {
 		c, attrs, done, err := b.begin(t.Context(), archive, o)
 		if err != nil {
 			return nil, err
@@ -71,7 +73,7 @@ func TestGitStaysInItsCheckout(t *testing.T) {
 	} {
 		url := server.URL + "/" + c.url
 		for _, step := range []string{"", "ADD " + url + " /", "COPY --from=named / /"} {
-			archive, o := contextOf(t, "FROM scratch\n"+step), Options{}
+			archive, o := contextOf(t, "FROM scratch\n"+step), request.Options{}
 			if step == "" {
 				archive, o.Remote = nil, url
 			}

@@ -19,16 +19,13 @@ import (
 	"satld/image"
 )
 
-// Options are those of a build without buildx.
-type Options = request.Options
-
 // skipHistory keeps the builds of clients without buildx out of BuildKit's history. Only buildx can show that, and
 // each record waits for the disk several times.
 const skipHistory = true
 
 // Build builds an image as a client of its own solver, and returns the ID. It writes progress to out, as
 // Docker's classic builder does.
-func (b *Builder) Build(ctx context.Context, archive io.ReadCloser, o Options, out io.Writer) (id string, err error) {
+func (b *Builder) Build(ctx context.Context, archive io.ReadCloser, o request.Options, out io.Writer) (id string, err error) {
 	if o.Remote != "" {
 		archive = nil
 	}
@@ -63,7 +60,7 @@ func (b *Builder) Build(ctx context.Context, archive io.ReadCloser, o Options, o
 
 // findCacheSource returns an error unless an image of o.CacheFrom is on this node or in its registry. For
 // Docker's classic builder these images replace the node's cache, so without them every step runs.
-func (b *Builder) findCacheSource(ctx context.Context, o Options) (missing error) {
+func (b *Builder) findCacheSource(ctx context.Context, o request.Options) (missing error) {
 	for _, ref := range o.CacheFrom {
 		if _, err := b.cfg.Images.Get(ref); err == nil {
 			return nil
@@ -86,7 +83,7 @@ func (b *Builder) findCacheSource(ctx context.Context, o Options) (missing error
 
 // begin returns a client of the solver and the options for the Dockerfile frontend. The context is archive, unless
 // that is nil. The caller must call done after the build.
-func (b *Builder) begin(ctx context.Context, archive io.ReadCloser, o Options) (c *client.Client, attrs map[string]string, done func() error, err error) {
+func (b *Builder) begin(ctx context.Context, archive io.ReadCloser, o request.Options) (c *client.Client, attrs map[string]string, done func() error, err error) {
 	if attrs, err = o.Attrs(); err != nil {
 		return nil, nil, nil, err
 	}

@@ -16,6 +16,8 @@ import (
 	"github.com/moby/buildkit/solver/errdefs"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
+
+	"satld/build/request"
 )
 
 // Output is where a build in a session puts its result.
@@ -31,7 +33,7 @@ const lastReports = 3 * time.Second
 // options separately. The context is archive; if that is nil, it is o.Remote or comes from the session. status
 // gets BuildKit's reports about the progress in their binary form, which the client displays. The ID is "" if
 // the result is no image.
-func (b *Builder) BuildInSession(ctx context.Context, session string, archive io.ReadCloser, o Options, outputs []Output, status func([]byte) error) (id string, err error) {
+func (b *Builder) BuildInSession(ctx context.Context, session string, archive io.ReadCloser, o request.Options, outputs []Output, status func([]byte) error) (id string, err error) {
 	c, attrs, done, err := b.begin(ctx, archive, o)
 	if err != nil {
 		return "", err

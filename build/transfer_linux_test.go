@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/registry"
 
+	"satld/build/request"
 	"satld/image"
 )
 
@@ -19,7 +20,7 @@ func TestCacheInImage(t *testing.T) {
 	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
 	defer server.Close()
 	ref, yes := strings.TrimPrefix(server.URL, "http://")+"/made:1", "1"
-	build := func(o Options, then func(images *image.Store)) (id string) {
+	build := func(o request.Options, then func(images *image.Store)) (id string) {
 		t.Helper()
 		images, b := openBuilder(t, t.TempDir(), Config{Networks: noNetworks{}})
 		defer closeBuilder(t, images, b)
@@ -34,12 +35,12 @@ func TestCacheInImage(t *testing.T) {
 		then(images)
 		return id
 	}
-	build(Options{Tags: []string{ref}, Args: map[string]*string{"BUILDKIT_INLINE_CACHE": &yes}}, func(images *image.Store) {
+	build(request.Options{Tags: []string{ref}, Args: map[string]*string{"BUILDKIT_INLINE_CACHE": &yes}}, func(images *image.Store) {
 		if _, err := images.Push(t.Context(), ref, image.Auth{}, nil); err != nil {
 			t.Fatal(err)
 		}
 	})
-	build(Options{Tags: []string{"again:1"}, CacheFrom: []string{ref}}, func(images *image.Store) {
+	build(request.Options{Tags: []string{"again:1"}, CacheFrom: []string{ref}}, func(images *image.Store) {
 		if img, err := images.Get("again:1"); err != nil || len(img.LayerSizes) != 2 {
 			t.Errorf("built %+v, %v", img, err)
 		}
@@ -57,7 +58,7 @@ func TestArchivesOutsideRoot(t *testing.T) {
 		"context": contextOf(t, "FROM scratch\nCOPY file /\n", [2]string{"../x", ""}),
 		"ADD":     contextOf(t, "FROM scratch\nADD *.tar /\n", [2]string{"inner.tar", string(inner)}),
 	} {
-		if _, err := b.Build(t.Context(), archive, Options{}, io.Discard); err == nil || !strings.Contains(err.Error(), `x" is outside of its root`) {
+		if _, err := b.Build(t.Context(), archive, request.Options{}, io.Discard); err == nil || !strings.Contains(err.Error(), `x" is outside of its root`) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

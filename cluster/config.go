@@ -16,7 +16,6 @@ import (
 	"satld/cluster/internal/rpc"
 	"satld/cluster/internal/volumestate"
 	"satld/cluster/peers"
-	"satld/network"
 	"satld/network/senders"
 	"satld/network/wireguard"
 )
@@ -97,9 +96,6 @@ type Traffic interface {
 	// PublishedOn returns the addresses that ports are published on.
 	PublishedOn() map[netip.Addr]bool
 }
-
-// DefaultOverlayPool is where overlay networks get their subnets from by default, as in Docker.
-var DefaultOverlayPool = network.DefaultOverlayPool
 
 // These types are part of the API of Node, and defined where they are used.
 type (

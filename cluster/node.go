@@ -25,6 +25,7 @@ import (
 	"satld/cluster/peers"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/loop"
+	"satld/network"
 	"satld/network/wireguard"
 	"satld/raft"
 	"satld/swarmspec"
@@ -70,7 +71,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		cfg.Sockets = rpc.HostSockets{}
 	}
 	if !cfg.OverlayPool.IsValid() {
-		cfg.OverlayPool = DefaultOverlayPool
+		cfg.OverlayPool = network.DefaultOverlayPool
 	}
 	if cfg.KeyRotation == (wireguard.Rotation{}) {
 		cfg.KeyRotation = wireguard.DefaultRotation

@@ -19,6 +19,7 @@ import (
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
 	"satld/internal/model/condition"
+	"satld/network"
 	"satld/traffic"
 )
 
@@ -234,7 +235,7 @@ func TestReportToManager(t *testing.T) {
 	manager.mu.Lock()
 	m := manager.remote[0]
 	manager.mu.Unlock()
-	if len(m.Endpoints) != 1 || !DefaultOverlayPool.Contains(m.Endpoints[0].Addr) || m.Endpoints[0].Addr == (netip.Addr{}) ||
+	if len(m.Endpoints) != 1 || !network.DefaultOverlayPool.Contains(m.Endpoints[0].Addr) || m.Endpoints[0].Addr == (netip.Addr{}) ||
 		len(m.Ports) != 1 || m.ServiceName != "web" || !strings.HasPrefix(m.Name, "web.1.") {
 		t.Errorf("%+v", m)
 	}

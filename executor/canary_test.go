@@ -12,6 +12,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/model/condition"
+	"satld/internal/model/taskstate"
 	"satld/swarmspec"
 )
 
@@ -25,7 +26,7 @@ func TestStandbyCanary(t *testing.T) {
 		promoted := webTask(everySecond(3))
 		promoted.ServiceAnnotations.Labels = map[string]string{healthcheck.LabelFailOpen: "true", healthcheck.LabelReplaceParallelism: "1"}
 		canary := promoted.Copy()
-		canary.Annotations.Labels = map[string]string{swarmspec.LabelCanary: string(swarmspec.CanaryStandby)}
+		canary.Annotations.Labels = map[string]string{taskstate.LabelCanary: string(swarmspec.CanaryStandby)}
 		c, id := prepared(t, b, canary), taskContainerID("task1")
 		if err := c.Start(t.Context()); err != nil {
 			t.Fatal(err)

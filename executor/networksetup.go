@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/internal/host/platform"
+	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/network"
@@ -155,7 +156,7 @@ func (m *networkSetup) release(networkID, containerID string) {
 // ensure creates the networks of a task on this node.
 func (m *networkSetup) ensure(ctx context.Context, attachments []*api.NetworkAttachment) error {
 	for _, a := range attachments {
-		if a.Network == nil || swarmspec.IsHostNetwork(a.Network) {
+		if a.Network == nil || traits.IsHostNetwork(a.Network) {
 			continue
 		}
 		if swarmspec.IsOverlay(a.Network) {

@@ -16,6 +16,7 @@ import (
 	"satld/executor/internal/stop"
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
+	"satld/internal/model/taskstate"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/swarmspec"
@@ -55,7 +56,7 @@ func (d *shutdown) AwaitSuccessors(ctx context.Context) {
 		if rec.TaskID == "" || rec.Discarded || d.supervisor.backends.condition(rec).Traffic() != condition.Serves {
 			return false
 		}
-		return t == nil || t.DesiredState <= api.TaskStateRunning && t.Annotations.Labels[swarmspec.LabelStays] == ""
+		return t == nil || t.DesiredState <= api.TaskStateRunning && t.Annotations.Labels[taskstate.LabelStays] == ""
 	})
 }
 

@@ -100,7 +100,7 @@ func TestShutdownStopsClientsFirst(t *testing.T) {
 		run("shop-db", map[string]string{dockerlabel.ComposeProject: "shop", dockerlabel.ComposeService: "db"})
 		for _, labels := range []map[string]string{
 			{"": "edge", depends.LabelCompose: "gone:service_healthy:false:optional,proxy:service_started:false"},
-			{"": "proxy", swarmspec.LabelAfter: "api"}, {"": "api", "satl.health.requires": "store"}, {"": "store"},
+			{"": "proxy", depends.LabelAfter: "api"}, {"": "api", "satl.health.requires": "store"}, {"": "store"},
 		} {
 			task := webTask(nil)
 			task.ID, task.ServiceAnnotations = labels[""], api.Annotations{Name: labels[""], Labels: labels}

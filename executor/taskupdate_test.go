@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/taskstate"
 	"satld/swarmspec"
 )
 
@@ -21,7 +22,7 @@ func TestUpdateAtEachStage(t *testing.T) {
 			b := newBench(t)
 			defer b.close()
 			canary, promoted, id := webTask(nil), webTask(nil), taskContainerID("task1")
-			canary.Annotations.Labels = map[string]string{swarmspec.LabelCanary: string(swarmspec.CanaryStandby)}
+			canary.Annotations.Labels = map[string]string{taskstate.LabelCanary: string(swarmspec.CanaryStandby)}
 			promoted.Spec.Resources = &api.ResourceRequirements{Limits: &api.Resources{MemoryBytes: 64 << 20}}
 			c := controllerOf(t, b, canary)
 			update := func(ctx context.Context) error { return c.Update(ctx, promoted) }

@@ -118,16 +118,9 @@ func TestJailDies(t *testing.T) { // case jail-1
 	if _, err := n.Create(ctx, first); !errdefs.IsConflict(err) || !strings.Contains(err.Error(), "still exists (dying)") {
 		t.Errorf("Create with the name of a dying jail: unexpected error %v", err)
 	}
-	dying, err := n.Dying(ctx)
-	if err != nil || len(dying) != len(runs) || dying[0].Since.IsZero() {
-		t.Errorf("Dying = %v, %v, want every run", dying, err)
-	}
 	n.fake().Bury()
 	for _, s := range runs {
 		n.gone(s.ID)
-	}
-	if dying, err := n.Dying(ctx); err != nil || len(dying) > 0 {
-		t.Errorf("Dying = %v, %v, want none", dying, err)
 	}
 }
 

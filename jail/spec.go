@@ -31,8 +31,6 @@ type (
 	Sharing = oci.Sharing
 	// Namespace is a namespace that a container uses.
 	Namespace = oci.Namespace
-	// DyingJail is a removed jail that the kernel still keeps.
-	DyingJail = oci.DyingJail
 	// StartError is the error of a command that could not be started in a container.
 	StartError = oci.StartError
 	// Limits is [resources.Limits].

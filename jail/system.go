@@ -79,9 +79,6 @@ func (m *Manager) JailRemains(ctx context.Context, id string) (bool, error) {
 	return m.host.JailRemains(ctx, id)
 }
 
-// Dying returns the jails of deleted containers that the kernel still keeps.
-func (m *Manager) Dying(ctx context.Context) ([]DyingJail, error) { return m.host.Dying(ctx) }
-
 // RunsLinux implements Runtime.
 func (m *Manager) RunsLinux(ctx context.Context) error { return m.host.RunsLinux(ctx) }
 

@@ -12,7 +12,7 @@ import (
 
 	"satld/internal/model/advisory"
 	"satld/internal/model/condition"
-	"satld/swarmspec"
+	"satld/internal/model/traits"
 )
 
 func withAdvisory(f advisory.Finding, d advisory.Doubt) condition.Condition {
@@ -95,7 +95,7 @@ func TestHealthLabelWaitsForASlowStart(t *testing.T) {
 func TestCanaryOwesAnAnswer(t *testing.T) {
 	scripts := map[string]func(*api.Task) script{"v1": advised(advisory.Answers, advisory.NoDoubt), "v2": advised(advisory.Refused, advisory.NoDoubt)}
 	simulate(t, 1, func(s *sim) {
-		s.establish(presetSpec(2, inWaves, labels(swarmspec.LabelCanaries, "1")), byImage(scripts))
+		s.establish(presetSpec(2, inWaves, labels(traits.LabelCanaries, "1")), byImage(scripts))
 		s.image("v2")
 		s.awaitNew(1)
 		if s.promote() == nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/view"
 )
 
@@ -92,7 +93,7 @@ func TestRebalanceFails(t *testing.T) {
 		s.up("n2")
 		s.await(5*time.Minute, "a move has failed", func() bool {
 			for _, x := range s.serving() {
-				if label(x, LabelMoveFailed) != "" {
+				if label(x, taskstate.LabelMoveFailed) != "" {
 					return true
 				}
 			}
@@ -138,7 +139,7 @@ func TestImproves(t *testing.T) {
 func TestFailingTasksAreNoLoad(t *testing.T) {
 	tasks := []*api.Task{taskAt(1, "n1", api.TaskStatePreparing, 0), taskAt(2, "n2", api.TaskStateRunning, 0)}
 	for _, task := range tasks {
-		setLabel(task, LabelFailing, formatTime(epoch))
+		setLabel(task, taskstate.LabelFailing, formatTime(epoch))
 	}
 	if load := view.BalanceOf(slices.Values(tasks)).Load; load["n1"] != 0 || load["n2"] != 1 {
 		t.Errorf("load %v, want only the task that has recovered", load)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/taskstate"
 )
 
 // BenchmarkPlan plans a service of 1,000 replicas: as created, after an update, and with one about to replace its first task.
@@ -22,12 +24,12 @@ func BenchmarkPlan(b *testing.B) {
 	updated := func() View {
 		v := created()
 		for _, t := range v.Tasks[:replicas] {
-			setLabel(t, LabelRollout, "an earlier rollout")
-			setLabel(t, LabelProven, formatTime(epoch.Add(-time.Hour)))
+			setLabel(t, taskstate.LabelRollout, "an earlier rollout")
+			setLabel(t, taskstate.LabelProven, formatTime(epoch.Add(-time.Hour)))
 			old := stop(taskAt(t.Slot, "n1", api.TaskStateShutdown, 2*time.Hour), epoch.Add(-time.Hour))
 			old.ID += "-old"
-			setLabel(old, LabelRollout, "the rollout before that")
-			setLabel(old, LabelProven, formatTime(epoch.Add(-2*time.Hour)))
+			setLabel(old, taskstate.LabelRollout, "the rollout before that")
+			setLabel(old, taskstate.LabelProven, formatTime(epoch.Add(-2*time.Hour)))
 			v.Tasks = append(v.Tasks, old)
 		}
 		return v
@@ -43,7 +45,7 @@ func BenchmarkPlan(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if changes, _ := Plan(c.view, epoch); len(changes) != c.changes {
+				if changes := Plan(c.view, epoch).Changes; len(changes) != c.changes {
 					b.Fatalf("%d changes, want %d", len(changes), c.changes)
 				}
 			}

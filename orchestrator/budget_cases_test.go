@@ -8,11 +8,13 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/model/restart"
-
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/healthcheck"
+	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
 )
 
 // Cases of testdata/cases/budget.yaml that have no table, and related rules.
@@ -111,7 +113,7 @@ func TestBudget5(t *testing.T) {
 		if n := len(s.tasks()); n > 6 {
 			t.Errorf("%d tasks are kept", n)
 		}
-		if n := len(label(s.last(), LabelTimes)); n > 0 {
+		if n := len(label(s.last(), restart.LabelTimes)); n > 0 {
 			t.Errorf("the label holds %d bytes of failure times that are not needed", n)
 		}
 		s.checkViolations()
@@ -154,7 +156,7 @@ func TestBudget6(t *testing.T) {
 func TestBudget7(t *testing.T) {
 	simulate(t, 1, func(s *sim) {
 		s.create(simSpec(4, func(spec *api.ServiceSpec) {
-			spec.Annotations.Labels = map[string]string{LabelParallelism: "1"}
+			spec.Annotations.Labels = map[string]string{healthcheck.LabelReplaceParallelism: "1"}
 		}))
 		s.awaitServing("v1", 4)
 		all := s.serving()
@@ -277,10 +279,11 @@ func TestClockSetBackInTheDelay(t *testing.T) {
 		next := taskAt(1, "n1", api.TaskStateReady, 0)
 		next.DesiredState = api.TaskStateReady
 		next.Spec.Restart.Delay = gogotypes.DurationProto(c.delay)
-		setLabel(next, LabelDue, formatTime(epoch.Add(c.due)))
+		setLabel(next, taskstate.LabelDue, formatTime(epoch.Add(c.due)))
 		service := serviceOf(1)
 		service.Spec.Task = next.Spec
-		changes, wake := Plan(View{Service: service, Tasks: []*api.Task{next}, Nodes: upNodes("n1")}, epoch)
+		result := Plan(View{Service: service, Tasks: []*api.Task{next}, Nodes: upNodes("n1")}, epoch)
+		changes, wake := result.Changes, result.Next
 		if starts := len(changes) == 1 && changes[0].Update[0].DesiredState == api.TaskStateRunning; starts != c.starts || !starts && !wake.Equal(epoch.Add(c.due)) {
 			t.Errorf("%+v: planned %+v, next pass at %v", c, changes, wake)
 		}

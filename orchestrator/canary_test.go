@@ -13,6 +13,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/rolloutstate"
+	"satld/internal/model/traits"
 	"satld/swarmspec"
 )
 
@@ -92,7 +93,7 @@ func TestCanariesHoldUntilPromoted(t *testing.T) {
 				if made := s.watch.total(); made != 8 {
 					s.t.Errorf("%d tasks were created, want 8", made)
 				}
-			}, mode, labels(swarmspec.LabelCanaries, "2"))
+			}, mode, labels(traits.LabelCanaries, "2"))
 		})
 	}
 }
@@ -111,7 +112,7 @@ func TestBlueGreen(t *testing.T) {
 			s.t.Errorf("both versions served for %v", took)
 		}
 		s.expectCompleted("v2", 4)
-	}, labels(swarmspec.LabelCanaries, "all", swarmspec.LabelCanaryTraffic, "none"))
+	}, labels(traits.LabelCanaries, "all", swarmspec.LabelCanaryTraffic, "none"))
 }
 
 func TestBadCanaryIsRolledBack(t *testing.T) {
@@ -125,7 +126,7 @@ func TestBadCanaryIsRolledBack(t *testing.T) {
 				if made := s.watch.total(); made != 5 {
 					s.t.Errorf("%d tasks were created, want 5", made)
 				}
-			}, labels(swarmspec.LabelCanaries, "1"), func(spec *api.ServiceSpec) {
+			}, labels(traits.LabelCanaries, "1"), func(spec *api.ServiceSpec) {
 				spec.Update.FailureAction, spec.Update.MaxFailureRatio = api.UpdateConfig_ROLLBACK, 0.5 // of the canaries
 			})
 		})
@@ -143,7 +144,7 @@ func TestPromotionAfterAFailure(t *testing.T) {
 		s.expectOld(old)
 		s.mustPromote()
 		s.expectCompleted("v2", 4)
-	}, labels(swarmspec.LabelCanaries, "1"))
+	}, labels(traits.LabelCanaries, "1"))
 }
 
 func TestFailureAfterThePromotion(t *testing.T) {
@@ -156,7 +157,7 @@ func TestFailureAfterThePromotion(t *testing.T) {
 		s.startOrchestrator()
 		s.awaitStatus(api.UpdateStatus_ROLLBACK_COMPLETED)
 		s.expectOld(old)
-	}, labels(swarmspec.LabelCanaries, "1"), func(spec *api.ServiceSpec) { spec.Update.FailureAction = api.UpdateConfig_ROLLBACK })
+	}, labels(traits.LabelCanaries, "1"), func(spec *api.ServiceSpec) { spec.Update.FailureAction = api.UpdateConfig_ROLLBACK })
 }
 
 func TestAutomaticPromotion(t *testing.T) {
@@ -189,7 +190,7 @@ func TestAutomaticPromotion(t *testing.T) {
 		s.expectOld(old)
 		s.await(2*time.Second, "the old tasks beside them stop", func() bool { return s.images("v1") <= 2 })
 		s.expectCompleted("v2", 4)
-	}, labels(swarmspec.LabelCanaries, "2", swarmspec.LabelPromoteAfter, "5m"))
+	}, labels(traits.LabelCanaries, "2", swarmspec.LabelPromoteAfter, "5m"))
 }
 
 func TestChangesWhileCanariesAreHeld(t *testing.T) {
@@ -201,12 +202,12 @@ func TestChangesWhileCanariesAreHeld(t *testing.T) {
 		s.fail(s.servingOf("v1")[0])
 		s.awaitServing("v1", 6)
 		s.awaitHeld("v2", 1)
-		s.change(labels(swarmspec.LabelCanaries, "3", swarmspec.LabelCanaryTraffic, "none"))
+		s.change(labels(traits.LabelCanaries, "3", swarmspec.LabelCanaryTraffic, "none"))
 		s.awaitHeld("v2", 3)
 		if slices.ContainsFunc(s.servingOf("v2"), serving) {
 			s.t.Errorf("a canary serves:\n%s", s.dump())
 		}
-		s.change(labels(swarmspec.LabelCanaries, "2"))
+		s.change(labels(traits.LabelCanaries, "2"))
 		s.awaitHeld("v2", 2)
 		for _, node := range []string{"n1", "n2", "n3"} { // moves old tasks and canaries alike
 			s.availability(node, api.NodeAvailabilityDrain)
@@ -220,9 +221,9 @@ func TestChangesWhileCanariesAreHeld(t *testing.T) {
 		if len(s.serving()) != 8 {
 			s.t.Errorf("the canaries of v2 have stayed:\n%s", s.dump())
 		}
-		s.change(labels(swarmspec.LabelCanaries, "0"))
+		s.change(labels(traits.LabelCanaries, "0"))
 		s.expectCompleted("v3", 6)
-	}, labels(swarmspec.LabelCanaries, "1"))
+	}, labels(traits.LabelCanaries, "1"))
 }
 
 // A canary that is the only healthy task serves until another one does.
@@ -238,5 +239,5 @@ func TestSupersededCanaryKeepsServing(t *testing.T) {
 		if s.images("v3") != 1 {
 			s.t.Errorf("nothing serves:\n%s", s.dump())
 		}
-	}, labels(swarmspec.LabelCanaries, "1"))
+	}, labels(traits.LabelCanaries, "1"))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/condition"
+	"satld/internal/model/taskstate"
 	"satld/test/fieldcase"
 )
 
@@ -217,7 +218,7 @@ func TestRolloutCases(t *testing.T) {
 				t.Errorf("%d old tasks are left, want %d\n%s", len(kept), row.Kept, s.dump())
 			}
 			for _, x := range s.tasks() { // a restart is still part of the update
-				if imageOf(x) == "v2" && label(x, LabelRollout) == "" {
+				if imageOf(x) == "v2" && label(x, taskstate.LabelRollout) == "" {
 					t.Errorf("task %s lost its rollout label", x.ID)
 				}
 			}

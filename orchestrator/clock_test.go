@@ -11,6 +11,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/snapshot"
 	"satld/swarmspec"
 )
@@ -33,7 +35,7 @@ func (s *sim) setBack(d time.Duration) {
 			move(&t.Meta.CreatedAt)
 			move(&t.Status.Timestamp)
 			move(&t.Status.AppliedAt)
-			for _, key := range []string{LabelDue, LabelStopped, LabelGranted, LabelProven} {
+			for _, key := range []string{taskstate.LabelDue, taskstate.LabelStopped, taskstate.LabelGranted, taskstate.LabelProven} {
 				if at := labelTime(t, key); !at.IsZero() {
 					setLabel(t, key, formatTime(at.Add(d)))
 				}
@@ -42,7 +44,7 @@ func (s *sim) setBack(d time.Duration) {
 				for i := range times {
 					times[i] = times[i].Add(d)
 				}
-				setLabel(t, LabelTimes, formatTimes(times))
+				setLabel(t, restart.LabelTimes, formatTimes(times))
 			}
 			if err := store.UpdateTask(tx, t); err != nil {
 				return err
@@ -123,11 +125,11 @@ func TestTimesInTheFuture(t *testing.T) {
 		x.ID, x.DesiredState = fmt.Sprint("t", 9-i), api.TaskStateShutdown // newer ones have smaller IDs
 		x.Spec = service.Spec.Task
 		x.Status.AppliedAt = x.Meta.CreatedAt
-		setLabel(x, LabelExhausted, "3 attempts")
+		setLabel(x, taskstate.LabelExhausted, "3 attempts")
 		x.Status.Err = errorWithBudget(x, "3 attempts")
-		setLabel(x, LabelGranted, formatTime(epoch.Add(time.Hour)))
-		setLabel(x, LabelStopped, formatTime(epoch.Add(time.Hour)))
-		setLabel(x, LabelTimes, formatTimes([]time.Time{epoch.Add(-time.Second), epoch.Add(time.Hour)}))
+		setLabel(x, taskstate.LabelGranted, formatTime(epoch.Add(time.Hour)))
+		setLabel(x, taskstate.LabelStopped, formatTime(epoch.Add(time.Hour)))
+		setLabel(x, restart.LabelTimes, formatTimes([]time.Time{epoch.Add(-time.Second), epoch.Add(time.Hour)}))
 		v.Tasks = append(v.Tasks, x)
 	}
 	order := func() (ids []string) {
@@ -137,7 +139,7 @@ func TestTimesInTheFuture(t *testing.T) {
 		return ids
 	}
 	before := fmt.Sprint(order())
-	changes, _ := Plan(v, epoch)
+	changes := Plan(v, epoch).Changes
 	if len(changes) != 1 || len(changes[0].Update) != 3 || len(changes[0].Create) != 0 {
 		t.Fatalf("planned %+v, want one change that updates three tasks", changes)
 	}
@@ -147,12 +149,12 @@ func TestTimesInTheFuture(t *testing.T) {
 	}
 	for _, x := range v.Tasks {
 		created := epoch.Sub(createdAt(x))
-		if created < 0 || created > 2 || !Since(x).Equal(epoch) || label(x, LabelGranted) != formatTime(epoch) || label(x, LabelStopped) != formatTime(epoch) ||
-			label(x, LabelTimes) != formatTimes([]time.Time{epoch.Add(-time.Second), epoch}) {
+		if created < 0 || created > 2 || !Since(x).Equal(epoch) || label(x, taskstate.LabelGranted) != formatTime(epoch) || label(x, taskstate.LabelStopped) != formatTime(epoch) ||
+			label(x, restart.LabelTimes) != formatTimes([]time.Time{epoch.Add(-time.Second), epoch}) {
 			t.Errorf("%s: a time is still in the future; created %v ago: %+v", x.ID, created, x)
 		}
 	}
-	if changes, _ := Plan(v, epoch); len(changes) != 0 {
+	if changes := Plan(v, epoch).Changes; len(changes) != 0 {
 		t.Errorf("the second pass planned %+v", changes)
 	}
 }
@@ -187,11 +189,11 @@ func TestClockSetForwardInARollout(t *testing.T) {
 		for _, stage := range []string{"stopping", "starting", "monitored"} {
 			time.Sleep(3 * time.Second)
 			v, now := s.view(), time.Now().Add(time.Hour)
-			if changes, _ := Plan(v, now); len(changes) == 0 {
+			if changes := Plan(v, now).Changes; len(changes) == 0 {
 				t.Errorf("%s: no limit ends in an hour: %s", stage, s.dump())
 			}
 			v.Stepped = now
-			if changes, _ := Plan(v, now); len(changes) > 0 {
+			if changes := Plan(v, now).Changes; len(changes) > 0 {
 				t.Errorf("%s: after the step, %s", stage, changes[0].Reason)
 			}
 		}

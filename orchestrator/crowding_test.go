@@ -22,7 +22,7 @@ func rolloutView(state api.UpdateStatus_UpdateState, tasks ...*api.Task) View {
 	service.UpdateStatus = &api.UpdateStatus{State: state, StartedAt: timestamp(epoch)}
 	withOlderSpec(tasks[0])
 	for _, t := range tasks[1:] {
-		setLabel(t, LabelRollout, rolloutID(service))
+		setLabel(t, taskstate.LabelRollout, rolloutID(service))
 	}
 	return View{Service: service, Tasks: tasks, Nodes: upNodes("n1", "n2")}
 }
@@ -34,7 +34,7 @@ func pendingTask(slot uint64, why taskstate.Refusals) *api.Task {
 }
 
 func plansStop(v View, now time.Time, t *api.Task) bool {
-	changes, _ := Plan(v, now)
+	changes := Plan(v, now).Changes
 	return slices.ContainsFunc(changes, func(c Change) bool {
 		return slices.ContainsFunc(c.Update, func(u *api.Task) bool { return u.ID == t.ID && toldToStop(u) })
 	})
@@ -93,8 +93,8 @@ func TestEvictionNeedsTheObstructingTask(t *testing.T) {
 		service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_PAUSED, StartedAt: timestamp(epoch)}
 		nodes["n1"].Status.State = state
 		holder, fresh := taskAt(1, "n1", api.TaskStateStarting, time.Minute), taskAt(2, "", api.TaskStateNew, 0)
-		setLabel(holder, LabelRollout, "r")
-		setLabel(fresh, LabelRollout, "r")
+		setLabel(holder, taskstate.LabelRollout, "r")
+		setLabel(fresh, taskstate.LabelRollout, "r")
 		old := taskAt(3, "", api.TaskStatePending, time.Minute)
 		refuse(old, taskstate.NodeLimitReached)
 		withOlderSpec(old)

@@ -128,7 +128,7 @@ func planNewStandIns(s *snapshot.Snapshot) (intents []intent.Intent) {
 			if why == cause.None || why == cause.Relief || replacedAnyway(s, t) { // planRelief has turns of its own
 				continue
 			}
-			retry := t.State.Drain.StandInFailedAt.Add(max(restart.PolicyOf(t.Task).Delay, DefaultDelay))
+			retry := t.State.Drain.StandInFailedAt.Add(max(restart.PolicyOf(t.Task).Delay, restart.DefaultDelay))
 			nodeWaits := t.Has(cause.Shutdown) && !t.State.Drain.Stays
 			if retry.After(s.Now) && !nodeWaits {
 				intents = append(intents, intent.Wait(retry))

@@ -398,16 +398,17 @@ func TestDrainJob(t *testing.T) {
 	v := View{Service: service, Nodes: map[string]*api.Node{"n1": node}, Tasks: []*api.Task{{
 		ServiceID: service.ID, NodeID: "n1", DesiredState: api.TaskStateCompleted, Status: api.TaskStatus{State: api.TaskStateRunning},
 	}}}
-	changes, _ := Plan(v, now)
+	changes := Plan(v, now).Changes
 	if len(changes) != 1 || changes[0].Update[0].DesiredState != api.TaskStateCompleted {
 		t.Fatalf("at the beginning: %+v", changes)
 	}
 	v.Tasks = changes[0].Update
-	changes, next := Plan(v, now.Add(time.Minute))
+	result := Plan(v, now.Add(time.Minute))
+	changes, next := result.Changes, result.Next
 	if len(changes) > 0 || !next.Equal(now.Add(DefaultDrainDeadline)) {
 		t.Fatalf("before the deadline: %+v, next look at %v", changes, next)
 	}
-	changes, _ = Plan(v, next)
+	changes = Plan(v, next).Changes
 	if len(changes) != 1 || changes[0].Update[0].DesiredState != api.TaskStateShutdown || len(changes[0].Create) != 1 {
 		t.Fatalf("at the deadline: %+v", changes)
 	}

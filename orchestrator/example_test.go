@@ -37,7 +37,8 @@ func ExamplePlan() {
 	}
 
 	for {
-		changes, next := orchestrator.Plan(view, now)
+		result := orchestrator.Plan(view, now)
+		changes, next := result.Changes, result.Next
 		for _, change := range changes {
 			fmt.Println(now.Format(time.TimeOnly), change.Reason)
 			for _, t := range change.Update {

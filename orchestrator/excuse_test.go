@@ -197,7 +197,7 @@ func TestExcuseEnds(t *testing.T) {
 		"crashing before":       {before: other("crashes", onFailure)},
 		"unhealthy before":      {before: other("never passes", withProbe)},
 		"starting before":       {before: other("hangs", withProbe)},
-		"waits for another":     {deploy: other("migrates", onFailure, labels(LabelAfter, "missing"))},
+		"waits for another":     {deploy: other("migrates", onFailure, labels(depends.LabelAfter, "missing"))},
 		"cycle":                 {deploy: other("crashes", dependsOn("web"))},
 		"migration fails":       {deploy: other("crashes", onFailure)},
 		"job fails":             {deploy: other("crashes", asJob)},

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/taskstate"
 )
 
 func TestFailingSince(t *testing.T) {
@@ -28,8 +30,8 @@ func TestFailingSince(t *testing.T) {
 			Status: api.TaskStatus{State: api.TaskStateFailed, Message: c.message, Timestamp: timestamp(epoch.Add(c.lived))},
 		}
 		if c.inherited {
-			setLabel(task, LabelFailing, formatTime(earlier))
-			setLabel(task, LabelDue, formatTime(epoch))
+			setLabel(task, taskstate.LabelFailing, formatTime(earlier))
+			setLabel(task, taskstate.LabelDue, formatTime(epoch))
 		}
 		if got := FailingSince(task); !got.Equal(c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)

@@ -14,7 +14,9 @@ import (
 	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 
 	"satld/internal/model/condition"
+	"satld/internal/model/depends"
 	"satld/internal/model/rolloutstate"
+	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/task"
@@ -44,7 +46,7 @@ func firstOf(tasks []*api.Task, matches func(*api.Task) bool) *api.Task {
 func stop(t *api.Task, at time.Time) *api.Task {
 	t = t.Copy()
 	t.DesiredState = api.TaskStateShutdown
-	setLabel(t, LabelStopped, formatTime(at))
+	setLabel(t, taskstate.LabelStopped, formatTime(at))
 	return t
 }
 
@@ -102,7 +104,7 @@ func awaited(t *testing.T, waiting, other *api.Service, tasks ...*api.Task) []st
 	t.Helper()
 	waiting, other, tasks = waiting.Copy(), other.Copy(), slices.Clone(tasks)
 	waiting.ID, other.ID, other.Spec.Annotations.Name = "waiting", "other", "other"
-	waiting.Spec.Annotations.Labels = map[string]string{LabelAfter: "other"}
+	waiting.Spec.Annotations.Labels = map[string]string{depends.LabelAfter: "other"}
 	for i, x := range tasks {
 		tasks[i] = x.Copy()
 		tasks[i].ID, tasks[i].ServiceID = fmt.Sprint(i), other.ID

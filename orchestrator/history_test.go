@@ -67,7 +67,7 @@ func TestHistoryOfASlot(t *testing.T) {
 	add("not-replaced-yet", failed, running)
 	outcome := add("outcome", failed, stopped)
 	outcome.SpecVersion = service.SpecVersion
-	setLabel(outcome, LabelRollout, "a rollout")
+	setLabel(outcome, taskstate.LabelRollout, "a rollout")
 	add("restarted-old", running, running)
 	for _, c := range []struct {
 		limit    int64

@@ -31,11 +31,11 @@ func TestTasksLearnWhetherTheImageProbeFits(t *testing.T) {
 			task.Spec, task.ServiceAnnotations = v.Service.Spec.Task, v.Service.Spec.Annotations
 		}
 		reported.Put(&v.Tasks[0].Status)
-		changes, _ := Plan(v, epoch)
+		changes := Plan(v, epoch).Changes
 		for _, change := range changes {
 			v.Tasks[change.Update[0].Slot-1] = change.Update[0]
 		}
-		if again, _ := Plan(v, epoch); len(again) > 0 {
+		if again := Plan(v, epoch).Changes; len(again) > 0 {
 			t.Errorf("%+v: further changes: %+v", reported, again)
 		}
 		v.Tasks = v.Tasks[1:] // the knowledge outlasts the task that has reported it

@@ -11,8 +11,10 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/depends"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/revision"
+	"satld/internal/model/traits"
 	"satld/orchestrator/internal/view"
 	"satld/swarmspec"
 )
@@ -63,7 +65,7 @@ func TestFailedJobKeepsOldVersion(t *testing.T) {
 		"service first":     {restart: runsOnce},
 		"two attempts":      {restart: api.RestartPolicy{Condition: api.RestartOnFailure, MaxAttempts: 1}},
 		"unlimited retries": {restart: api.RestartPolicy{Condition: api.RestartOnFailure}},
-		"canaries":          {restart: runsOnce, change: labels(swarmspec.LabelCanaries, "1", swarmspec.LabelPromoteAfter, "10s")},
+		"canaries":          {restart: runsOnce, change: labels(traits.LabelCanaries, "1", swarmspec.LabelPromoteAfter, "10s")},
 		"rollback":          {restart: runsOnce, change: func(spec *api.ServiceSpec) { spec.Update.FailureAction = api.UpdateConfig_ROLLBACK }},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -151,7 +153,7 @@ func TestJobIsAddedOrRemoved(t *testing.T) {
 		s.awaitPause("it does not exist")
 		s.onlyHas("v1")
 		s.migrations.Load().allowed.Store("v2", true)
-		s.change(func(spec *api.ServiceSpec) { delete(spec.Annotations.Labels, LabelAfter) })
+		s.change(func(spec *api.ServiceSpec) { delete(spec.Annotations.Labels, depends.LabelAfter) })
 		s.awaitServing("v2", 2)
 		s.checkViolations()
 	})

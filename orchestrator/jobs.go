@@ -8,9 +8,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 	"github.com/moby/swarmkit/v2/protobuf/ptypes"
-	"github.com/robfig/cron/v3"
 
-	"satld/internal/model/crontab"
 	"satld/internal/model/jobrun"
 	"satld/internal/model/revision"
 	"satld/orchestrator/internal/intent"
@@ -19,16 +17,6 @@ import (
 	"satld/orchestrator/internal/specs"
 	"satld/orchestrator/internal/view"
 )
-
-const (
-	// LabelSchedule is the label of a job that runs repeatedly. See ParseSchedule.
-	LabelSchedule = jobrun.LabelSchedule
-	// LabelMissed is the label that says whether a late run still begins: "run" (the default) or "skip".
-	LabelMissed = jobrun.LabelMissed
-)
-
-// ParseSchedule parses the value of LabelSchedule. The syntax is in docs/reference/jobs.md.
-func ParseSchedule(text string) (cron.Schedule, error) { return crontab.Parse(text) }
 
 // AbandonMigration lets the running tasks of a migration finish, and keeps others from starting until the next deploy,
 // as a rollback does with a job. It leaves any other service as it is.

@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/depends"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/jobrun"
 	"satld/internal/model/revision"
@@ -123,16 +124,16 @@ func forceRun(spec *api.ServiceSpec) { spec.Task.ForceUpdate++ }
 
 func TestDeployStartsNoScheduledJob(t *testing.T) {
 	simulateJobs(t, func(s *jobSim) {
-		s.createJob("job", inStack("bad"), labels(LabelSchedule, "@monthly"))
+		s.createJob("job", inStack("bad"), labels(jobrun.LabelSchedule, "@monthly"))
 		s.after(3*time.Hour, "bad:failed")
-		for _, change := range []func(*api.ServiceSpec){inStack("bad"), inStack("v2"), completions(2, 2), labels(LabelSchedule, "@every 2h")} {
+		for _, change := range []func(*api.ServiceSpec){inStack("bad"), inStack("v2"), completions(2, 2), labels(jobrun.LabelSchedule, "@every 2h")} {
 			s.changeJob("job", deploys, change)
 			s.after(time.Minute, "bad:failed")
 		}
 		s.changeJob("job", revision.Restore, inStack("v1"))
 		s.after(time.Hour, "bad:failed")
 		s.after(65*time.Minute, "bad:failed v1:complete v1:complete")
-		s.changeJob("job", deploys, func(spec *api.ServiceSpec) { delete(spec.Annotations.Labels, LabelSchedule) })
+		s.changeJob("job", deploys, func(spec *api.ServiceSpec) { delete(spec.Annotations.Labels, jobrun.LabelSchedule) })
 		s.after(time.Hour, "bad:failed v1:complete v1:complete")
 	})
 }
@@ -146,9 +147,9 @@ func TestUpdateDuringARun(t *testing.T) {
 	}{
 		"migration":       {labels(), inStack("v2"), deploys, "v1:running", "v1:complete v2:complete"},
 		"global job":      {onEachNode, inStack("v2"), deploys, "v1:running v1:running", "v1:complete v1:complete v2:complete v2:complete"},
-		"cron job":        {labels(LabelSchedule, "@daily"), inStack("v2"), deploys, "v1:running", "v1:complete"},
+		"cron job":        {labels(jobrun.LabelSchedule, "@daily"), inStack("v2"), deploys, "v1:running", "v1:complete"},
 		"rollback":        {labels(), inStack("v0"), revision.Restore, "v1:running", "v1:complete"},
-		"forced":          {labels(LabelSchedule, "@daily"), forceRun, deploys, "v1:shutdown v1:running", "v1:shutdown v1:complete"},
+		"forced":          {labels(jobrun.LabelSchedule, "@daily"), forceRun, deploys, "v1:shutdown v1:running", "v1:shutdown v1:complete"},
 		"outside a stack": {unstacked, unstacked, deploys, "v1:shutdown v1:running", "v1:shutdown v1:complete"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -183,7 +184,7 @@ func TestNewLeaderAddsNoAttempt(t *testing.T) {
 
 func TestEndlessRetriesLeaveLittleBehind(t *testing.T) {
 	simulateJobs(t, func(s *jobSim) {
-		s.createJob("job", inStack("bad"), retried(0), labels(LabelSchedule, "@daily"))
+		s.createJob("job", inStack("bad"), retried(0), labels(jobrun.LabelSchedule, "@daily"))
 		time.Sleep(time.Hour)
 		if run := s.run(); len(run.Tasks) > 5 || run.Failure() == nil {
 			t.Errorf("%d tasks, failure %v", len(run.Tasks), run.Failure())
@@ -211,7 +212,7 @@ func TestRollbackAbandonsAMigration(t *testing.T) {
 
 func TestJobTimeoutIncludesRetries(t *testing.T) {
 	simulateJobs(t, func(s *jobSim) {
-		s.createJob("job", inStack("bad"), retried(0), completions(2, 1), labels(jobrun.LabelTimeout, "90s", LabelSchedule, "@every 1h"))
+		s.createJob("job", inStack("bad"), retried(0), completions(2, 1), labels(jobrun.LabelTimeout, "90s", jobrun.LabelSchedule, "@every 1h"))
 		s.after(89*time.Second, "bad:failed bad:running")
 		s.after(30*time.Minute, "bad:failed bad:shutdown")
 		if got := ErrorOf(s.run().Failure()); got != "the run has exceeded its timeout of 1m30s" {
@@ -236,7 +237,7 @@ func TestRunOnASilentNodeIsNotRepeated(t *testing.T) {
 func TestGlobalJobAndLostNode(t *testing.T) {
 	simulateJobs(t, func(s *jobSim) {
 		s.down("n2")
-		s.createJob("job", onEachNode, labels(LabelSchedule, "@every 1h"))
+		s.createJob("job", onEachNode, labels(jobrun.LabelSchedule, "@every 1h"))
 		s.after(30*time.Second, "v1:running")
 		s.up("n2")
 		s.after(time.Second, "v1:running v1:running")
@@ -249,8 +250,8 @@ func TestGlobalJobAndLostNode(t *testing.T) {
 
 func TestJobWaitsForServiceAndMigration(t *testing.T) {
 	simulateJobs(t, func(s *jobSim) {
-		s.createJob("job", labels(LabelAfter, "migrate"))
-		s.createJob("migrate", labels(LabelAfter, "web"))
+		s.createJob("job", labels(depends.LabelAfter, "migrate"))
+		s.createJob("migrate", labels(depends.LabelAfter, "web"))
 		s.after(time.Hour, "")
 		s.create(simSpec(1, nil))
 		s.after(time.Hour, "v1:complete v1:complete")
@@ -282,7 +283,7 @@ func TestJobWaitsForTheRestartOfItsDatabase(t *testing.T) {
 
 func TestIntervalThatSkipsKeepsRunning(t *testing.T) {
 	simulateJobs(t, func(s *jobSim) {
-		s.createJob("job", labels(LabelSchedule, "@every 1h", LabelMissed, "skip"))
+		s.createJob("job", labels(jobrun.LabelSchedule, "@every 1h", jobrun.LabelMissed, "skip"))
 		s.after(70*time.Minute, "v1:complete v1:complete")
 		s.stopOrchestrator()
 		time.Sleep(time.Hour)

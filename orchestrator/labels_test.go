@@ -11,6 +11,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
 	"satld/swarmspec"
 )
 
@@ -61,6 +62,8 @@ func isCanary(t *api.Task) bool { return swarmspec.CanaryOf(t) != swarmspec.NoCa
 
 func standsIn(t *api.Task) bool { return label(t, labelStandIn) != "" }
 
-func moves(t *api.Task) bool { return label(t, LabelMoves) != "" }
+func moves(t *api.Task) bool { return label(t, taskstate.LabelMoves) != "" }
 
-func unproven(t *api.Task) bool { return label(t, LabelRollout) != "" && label(t, LabelProven) == "" }
+func unproven(t *api.Task) bool {
+	return label(t, taskstate.LabelRollout) != "" && label(t, taskstate.LabelProven) == ""
+}

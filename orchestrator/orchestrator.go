@@ -194,7 +194,7 @@ func (o *Orchestrator) observe(ctx context.Context, v *View, now time.Time) {
 func (o *Orchestrator) plan(ctx context.Context, a *agenda, v View) intent.Result {
 	now := time.Now()
 	o.observe(ctx, &v, now)
-	result := plan(v, now)
+	result := Plan(v, now)
 	if len(v.Unreachable) > 0 { // no event says that a node answers again
 		result.Next = loop.Earliest(result.Next, loop.Later(now.Add(fullPeriod), a.routine))
 	}

@@ -46,17 +46,11 @@ var planners = []intent.Planner{
 	awaitReports,
 }
 
-// Plan returns the changes that a service needs now or, if it needs none, the time of the next look; zero means the next
-// change in the store. Once the changes are applied, Plan may return more.
+// Plan returns the changes that a service needs now. If it needs none, the result has the guard's refusals and the time
+// of the next look; zero means the next change in the store. Once the changes are applied, Plan may return more.
 //
 // It modifies nothing, and apart from the IDs of new tasks, its result depends only on its arguments.
-func Plan(v View, now time.Time) (changes []Change, next time.Time) {
-	result := plan(v, now)
-	return result.Changes, result.Next
-}
-
-// plan is Plan. If there are no changes, it also returns the guard's refusals.
-func plan(v View, now time.Time) intent.Result {
+func Plan(v View, now time.Time) intent.Result {
 	if v.Service != nil {
 		if result, decided := planSuspension(v, now); decided {
 			return result

@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
@@ -98,8 +99,8 @@ func drawView(t *rapid.T) View {
 			x.SpecVersion.Index = 3
 		}
 		for _, l := range []struct{ key, value string }{
-			{LabelRollout, id}, {LabelFailed, id}, {LabelProven, formatTime(epoch)}, {LabelCount, "1"},
-			{LabelExhausted, "1 attempt"}, {LabelEnd, "complete"}, {LabelDue, formatTime(epoch.Add(time.Second))}, {LabelStopped, formatTime(epoch)},
+			{taskstate.LabelRollout, id}, {taskstate.LabelFailed, id}, {taskstate.LabelProven, formatTime(epoch)}, {restart.LabelCount, "1"},
+			{taskstate.LabelExhausted, "1 attempt"}, {taskstate.LabelEnd, "complete"}, {taskstate.LabelDue, formatTime(epoch.Add(time.Second))}, {taskstate.LabelStopped, formatTime(epoch)},
 		} {
 			if rapid.IntRange(0, 4).Draw(t, l.key) == 0 {
 				setLabel(x, l.key, l.value)
@@ -123,7 +124,8 @@ func TestPlansConverge(t *testing.T) {
 			for _, x := range v.Tasks {
 				before.Tasks = append(before.Tasks, x.Copy())
 			}
-			changes, next := Plan(v, epoch)
+			result := Plan(v, epoch)
+			changes, next := result.Changes, result.Next
 			if !reflect.DeepEqual(before.Service, v.Service) || !reflect.DeepEqual(before.Tasks, slices.Clone(v.Tasks)) {
 				t.Fatal("the plan modified the view it was given")
 			}
@@ -250,7 +252,7 @@ func TestSince(t *testing.T) {
 func TestJobHasNoReplicas(t *testing.T) {
 	v := View{Service: serviceOf(3)}
 	v.Service.Spec.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{TotalCompletions: 3, MaxConcurrent: 2}}
-	if changes, _ := Plan(v, epoch); len(changes) != 2 {
+	if changes := Plan(v, epoch).Changes; len(changes) != 2 {
 		t.Errorf("planned %+v, want two tasks", changes)
 	}
 	if b := BudgetOf(v.Service, v.Tasks, epoch); b != nil {
@@ -335,9 +337,9 @@ func TestLastAttemptFailsAsItsNodeIsDrained(t *testing.T) {
 	withRestarts(1, 0, 0)(&spec)
 	last := taskAt(0, "n1", api.TaskStateFailed, 0)
 	last.Spec, last.DesiredState = *spec.Task.Copy(), api.TaskStateShutdown
-	setLabel(last, LabelCount, "1")
+	setLabel(last, restart.LabelCount, "1")
 	v := View{Nodes: upNodes("n1"), Service: &api.Service{ID: "web", Spec: spec, SpecVersion: last.SpecVersion}, Tasks: []*api.Task{last}}
-	changes, _ := Plan(v, epoch)
+	changes := Plan(v, epoch).Changes
 	for _, c := range changes {
 		v = applied(v, c)
 	}

@@ -6,6 +6,9 @@ import (
 	"testing"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/healthcheck"
+	"satld/swarmspec"
 )
 
 // Tasks are replaced if the label for PROXY protocol headers changes, but not for other labels.
@@ -14,10 +17,10 @@ func TestProxyProtocolReplacesTasks(t *testing.T) {
 		label, before, now string
 		outdated           bool
 	}{
-		{LabelProxyProtocol, "", "v2", true},
-		{LabelProxyProtocol, "v2", "", true},
-		{LabelProxyProtocol, "v2", "v2", false},
-		{LabelParallelism, "", "1", false},
+		{swarmspec.LabelProxyProtocol, "", "v2", true},
+		{swarmspec.LabelProxyProtocol, "v2", "", true},
+		{swarmspec.LabelProxyProtocol, "v2", "v2", false},
+		{healthcheck.LabelReplaceParallelism, "", "1", false},
 	} {
 		service := &api.Service{ID: "web", Spec: simSpec(1, nil), SpecVersion: &api.Version{Index: 2}}
 		service.Spec.Annotations.Labels = map[string]string{c.label: c.now}

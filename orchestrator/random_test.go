@@ -15,6 +15,7 @@ import (
 
 	"satld/internal/model/restart"
 	"satld/internal/model/rolloutstate"
+	"satld/internal/model/traits"
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
@@ -93,7 +94,7 @@ func randomSpec(rng *rand.Rand) api.ServiceSpec {
 }
 
 func randomCanaries(rng *rand.Rand) func(*api.ServiceSpec) {
-	return labels(swarmspec.LabelCanaries, pick(rng, "1", "2", "all"), swarmspec.LabelCanaryTraffic, pick(rng, "share", "none"))
+	return labels(traits.LabelCanaries, pick(rng, "1", "2", "all"), swarmspec.LabelCanaryTraffic, pick(rng, "share", "none"))
 }
 
 // randomScript returns the script of a task whose image has a quality: 0 is
@@ -200,7 +201,7 @@ func (s *sim) randomSchedule(rng *rand.Rand) {
 		case 13, 14:
 			_ = s.promote() // may be refused
 		case 15:
-			if s.service().Spec.Annotations.Labels[swarmspec.LabelCanaries] != "" {
+			if s.service().Spec.Annotations.Labels[traits.LabelCanaries] != "" {
 				s.change(randomCanaries(rng))
 			}
 		case 16:
@@ -249,7 +250,7 @@ func (s *sim) randomSchedule(rng *rand.Rand) {
 	synctest.Wait()
 	if v := s.view(); len(s.serving()) != wanted {
 		s.t.Errorf("%d tasks are serving, want %d\n%s", len(s.serving()), wanted, s.dump())
-	} else if changes, _ := Plan(v, time.Now()); len(changes) > 0 {
+	} else if changes := Plan(v, time.Now()).Changes; len(changes) > 0 {
 		s.t.Errorf("there are still changes to plan: %+v\n%s", changes, s.dump())
 	}
 	s.checkViolations()

@@ -27,12 +27,12 @@ func TestDependenciesOfARestart(t *testing.T) {
 	}{
 		"reboot, plain":    {plain, reboot, slow, slow.prepare},
 		"reboot, optional": {optional, reboot, slow, slow.prepare + slow.start},
-		"reboot, healthy":  {labels(LabelAfter, "db"), reboot, script{start: time.Minute}, time.Minute},
+		"reboot, healthy":  {labels(depends.LabelAfter, "db"), reboot, script{start: time.Minute}, time.Minute},
 		"reboot, broken":   {plain, reboot, broken, 0},
 		"reboot, hanging":  {optional, reboot, script{start: -1}, turnLimit},
 		"reboot, missing":  {labels(depends.LabelCompose, "gone:service_started:false"), reboot, slow, 0},
 		"crash, plain":     {plain, crash, slow, 0},
-		"crash, healthy":   {labels(LabelAfter, "db"), crash, broken, 0},
+		"crash, healthy":   {labels(depends.LabelAfter, "db"), crash, broken, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, 1, func(s *sim) {

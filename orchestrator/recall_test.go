@@ -95,7 +95,9 @@ func TestOrderStandsWhenANodeReturns(t *testing.T) {
 		}},
 		"the data may have been migrated": {2, func(s *sim, _ *api.Task) {
 			s.breakNewTasks()
-			s.change(func(spec *api.ServiceSpec) { spec.Annotations.Labels = map[string]string{LabelAfter: "migrate"} })
+			s.change(func(spec *api.ServiceSpec) {
+				spec.Annotations.Labels = map[string]string{depends.LabelAfter: "migrate"}
+			})
 		}},
 		"a Compose project may have migrated it": {2, func(s *sim, _ *api.Task) {
 			s.breakNewTasks()

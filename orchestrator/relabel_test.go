@@ -10,6 +10,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/healthcheck"
 	"satld/orchestrator/internal/snapshot"
 )
 
@@ -34,7 +35,7 @@ func TestRelabel(t *testing.T) {
 		s.awaitServing("v1", 2)
 		before := ids(s.serving())
 		for _, labels := range []map[string]string{
-			{"satl.traffic.drain": "20s", "satl.traffic.fail-open": "true", "satl.dns.not-ready": "true", LabelParallelism: "1"},
+			{"satl.traffic.drain": "20s", "satl.traffic.fail-open": "true", "satl.dns.not-ready": "true", healthcheck.LabelReplaceParallelism: "1"},
 			{"satl.traffic.drain": "5s"},
 			nil,
 		} {

@@ -12,6 +12,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/condition"
 	"satld/internal/model/preset"
+	"satld/internal/model/restart"
 	"satld/internal/model/taskstate"
 )
 
@@ -41,7 +42,7 @@ func expectPermissions(t *testing.T, when string, v View, want ...bool) {
 func TestSuccessorOfUnhealthyTaskStartsFirst(t *testing.T) {
 	v := allUnhealthy(preset.Label, preset.Production)
 	expectPermissions(t, "at first", v, false, false, false)
-	changes, _ := Plan(v, epoch)
+	changes := Plan(v, epoch).Changes
 	if len(changes) != 1 || len(changes[0].Create) != 1 {
 		t.Fatalf("changes %+v, want one stand-in", changes)
 	}
@@ -51,14 +52,14 @@ func TestSuccessorOfUnhealthyTaskStartsFirst(t *testing.T) {
 	for state, may := range map[api.TaskState]bool{api.TaskStateStarting: false, api.TaskStateRunning: true, api.TaskStateFailed: true} {
 		standIn.Status.State = state
 		expectPermissions(t, "the stand-in is "+state.String(), v, may, false, false)
-		if changes, _ := Plan(v, epoch); (len(changes) > 0) != (state == api.TaskStateRunning) {
+		if changes := Plan(v, epoch).Changes; (len(changes) > 0) != (state == api.TaskStateRunning) {
 			t.Errorf("the stand-in is %v: %+v; want the next one only if it serves", state, changes)
 		}
 	}
 
 	standIn.Status.State = api.TaskStateStarting
 	condition.Condition{}.Put(&v.Tasks[0].Status)
-	changes, _ = Plan(v, epoch)
+	changes = Plan(v, epoch).Changes
 	if len(changes) != 1 || changes[0].Update[0].ID != standIn.ID || changes[0].Update[0].DesiredState != api.TaskStateRemove {
 		t.Errorf("after the recovery: %+v, want the stand-in's removal", changes)
 	}
@@ -70,7 +71,7 @@ func TestUnhealthyTaskWithDataStopsFirst(t *testing.T) {
 	for _, task := range v.Tasks {
 		task.Spec = v.Service.Spec.Task
 	}
-	if changes, _ := Plan(v, epoch); len(changes) > 0 {
+	if changes := Plan(v, epoch).Changes; len(changes) > 0 {
 		t.Errorf("changes %+v, want no second writer", changes)
 	}
 	expectPermissions(t, "with a volume", v, true)
@@ -81,9 +82,9 @@ func TestDoubtCountsAsTheDefaultDelay(t *testing.T) {
 		stalled     bool
 		delay, want time.Duration
 	}{
-		{true, DefaultDelay, DefaultDelay},
+		{true, restart.DefaultDelay, restart.DefaultDelay},
 		{true, time.Minute, 0},
-		{false, DefaultDelay, 0},
+		{false, restart.DefaultDelay, 0},
 	} {
 		task := taskAt(1, "n1", api.TaskStateFailed, 0)
 		task.Spec.Restart = &api.RestartPolicy{Delay: gogotypes.DurationProto(c.delay)}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/healthcheck"
 	"satld/internal/model/taskstate"
 )
 
@@ -26,7 +27,7 @@ func TestMayReplace(t *testing.T) {
 		}
 		return x
 	}
-	granted := func(ago time.Duration) []string { return []string{LabelGranted, formatTime(epoch.Add(-ago))} }
+	granted := func(ago time.Duration) []string { return []string{taskstate.LabelGranted, formatTime(epoch.Add(-ago))} }
 	asks := task(1, run, time.Hour)
 	for _, c := range []struct {
 		name       string
@@ -48,17 +49,17 @@ func TestMayReplace(t *testing.T) {
 		{"another's successor is past its deadline", "1", []*api.Task{
 			task(2, dead, time.Hour, granted(time.Minute)...), task(2, api.TaskStateStarting, StartLimit+time.Second)}, true, true},
 		{"another's successor runs", "1", []*api.Task{task(2, dead, time.Hour, granted(time.Minute)...), task(2, run, time.Second)}, true, true},
-		{"another's budget is exhausted", "1", []*api.Task{task(2, dead, time.Hour, append(granted(time.Minute), LabelExhausted, "1 attempt")...)}, true, true},
-		{"another is to have no successor", "1", []*api.Task{task(2, dead, time.Hour, append(granted(time.Minute), LabelEnd, "none")...)}, true, true},
+		{"another's budget is exhausted", "1", []*api.Task{task(2, dead, time.Hour, append(granted(time.Minute), taskstate.LabelExhausted, "1 attempt")...)}, true, true},
+		{"another is to have no successor", "1", []*api.Task{task(2, dead, time.Hour, append(granted(time.Minute), taskstate.LabelEnd, "none")...)}, true, true},
 		{"another, granted and told to stop, stops", "1", []*api.Task{stop(task(2, run, time.Hour, granted(time.Minute)...), epoch)}, false, false},
 		{"another is slow to stop", "1", []*api.Task{stop(task(2, run, time.Hour, granted(2*time.Minute)...), epoch)}, false, false},
 		{"another's successor is the last", "1", []*api.Task{
-			task(2, dead, time.Hour, granted(time.Minute)...), task(2, dead, time.Second, LabelExhausted, "1 attempt")}, true, true},
+			task(2, dead, time.Hour, granted(time.Minute)...), task(2, dead, time.Second, taskstate.LabelExhausted, "1 attempt")}, true, true},
 		{"another failed without asking", "1", []*api.Task{task(2, dead, time.Hour), task(2, api.TaskStateStarting, time.Second)}, true, true},
 	} {
 		v := View{Service: serviceOf(4), Nodes: upNodes("n1"), Tasks: append([]*api.Task{asks}, c.others...)}
 		if c.limit != "" {
-			v.Service.Spec.Annotations.Labels = map[string]string{LabelParallelism: c.limit}
+			v.Service.Spec.Annotations.Labels = map[string]string{healthcheck.LabelReplaceParallelism: c.limit}
 		}
 		if may, grant := MayReplace(v, asks.ID, epoch); may != c.may || grant != c.grant {
 			t.Errorf("%s: may replace %v, grant %v; want %v, %v", c.name, may, grant, c.may, c.grant)
@@ -70,13 +71,13 @@ func TestMayReplace(t *testing.T) {
 	busy := task(2, run, time.Hour, granted(time.Second)...)
 	for name, x := range map[string]*api.Task{"to stop": stop(asks, epoch), "ended": task(1, dead, time.Hour)} {
 		v := View{Service: serviceOf(4), Nodes: upNodes("n1"), Tasks: []*api.Task{x, busy}}
-		v.Service.Spec.Annotations.Labels = map[string]string{LabelParallelism: "1"}
+		v.Service.Spec.Annotations.Labels = map[string]string{healthcheck.LabelReplaceParallelism: "1"}
 		if may, grant := MayReplace(v, x.ID, epoch); !may || grant {
 			t.Errorf("%s: may replace %v, grant %v", name, may, grant)
 		}
 	}
 	job := serviceOf(4)
-	job.Spec.Annotations.Labels = map[string]string{LabelParallelism: "1"}
+	job.Spec.Annotations.Labels = map[string]string{healthcheck.LabelReplaceParallelism: "1"}
 	job.Spec.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{}}
 	for name, service := range map[string]*api.Service{"gone": nil, "a job": job} {
 		if may, grant := MayReplace(View{Service: service, Nodes: upNodes("n1"), Tasks: []*api.Task{asks, busy}}, asks.ID, epoch); !may || grant {
@@ -85,7 +86,7 @@ func TestMayReplace(t *testing.T) {
 	}
 	// A task that already has permission gets it again, without another write.
 	v := View{Service: serviceOf(4), Nodes: upNodes("n1"), Tasks: []*api.Task{task(1, run, time.Hour, granted(time.Second)...)}}
-	v.Service.Spec.Annotations.Labels = map[string]string{LabelParallelism: "1"}
+	v.Service.Spec.Annotations.Labels = map[string]string{healthcheck.LabelReplaceParallelism: "1"}
 	if may, grant := MayReplace(v, v.Tasks[0].ID, epoch); !may || grant {
 		t.Error(may, grant)
 	}
@@ -99,7 +100,7 @@ func TestSlotOnPausedNodeHoldsNoTurn(t *testing.T) {
 		taskstate.Update(failed, func(state *taskstate.State) { state.Stop.GrantedAt = epoch })
 		v := View{Service: serviceOf(0), Tasks: []*api.Task{asks, failed}, Nodes: upNodes("n1", "n2")}
 		v.Service.Spec.Mode = &api.ServiceSpec_Global{Global: &api.GlobalService{}}
-		v.Service.Spec.Annotations.Labels = map[string]string{LabelParallelism: "1"}
+		v.Service.Spec.Annotations.Labels = map[string]string{healthcheck.LabelReplaceParallelism: "1"}
 		v.Nodes["n2"].Spec.Availability = availability
 		if may, _ := MayReplace(v, asks.ID, epoch); may != want {
 			t.Errorf("%v: may replace %t, want %t", availability, may, want)
@@ -114,7 +115,7 @@ func TestRolledBackTaskHoldsNoTurn(t *testing.T) {
 	grant := func(state *taskstate.State) { state.Stop.GrantedAt = epoch }
 	taskstate.Update(failed, grant)
 	v := View{Service: serviceOf(2), Tasks: []*api.Task{old, other, failed}, Nodes: upNodes("n1", "n2")}
-	v.Service.Spec.Annotations.Labels = map[string]string{LabelParallelism: "1"}
+	v.Service.Spec.Annotations.Labels = map[string]string{healthcheck.LabelReplaceParallelism: "1"}
 	for _, task := range []*api.Task{old, other} {
 		if may, _ := MayReplace(v, task.ID, epoch); !may {
 			t.Errorf("the task of slot %d gets no turn", task.Slot)

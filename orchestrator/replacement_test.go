@@ -128,7 +128,7 @@ func (s *sim) provoke(why cause.Cause, old *api.Task) {
 	case cause.Canary:
 		s.change(func(spec *api.ServiceSpec) {
 			spec.Task.GetContainer().Image = "v2"
-			spec.Annotations.Labels[swarmspec.LabelCanaries] = "1"
+			spec.Annotations.Labels[traits.LabelCanaries] = "1"
 			spec.Annotations.Labels[swarmspec.LabelPromoteAfter] = "5s"
 		})
 	case cause.Drain:

@@ -14,6 +14,7 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/fixedaddr"
 	"satld/internal/model/replica"
+	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/intent"
 )
 
@@ -54,9 +55,12 @@ func TestScaleDownTakesTheWorst(t *testing.T) {
 	withdrawn := func(t *api.Task) { t.Status.Err = "withdrawn: unhealthy" }
 	exhausted := func(t *api.Task) {
 		t.DesiredState = api.TaskStateShutdown
-		setLabel(t, LabelExhausted, "1 attempt")
+		setLabel(t, taskstate.LabelExhausted, "1 attempt")
 	}
-	again := func(t *api.Task) { t.DesiredState = api.TaskStateReady; setLabel(t, LabelDue, formatTime(epoch)) }
+	again := func(t *api.Task) {
+		t.DesiredState = api.TaskStateReady
+		setLabel(t, taskstate.LabelDue, formatTime(epoch))
+	}
 	run := api.TaskStateRunning
 	for _, c := range []struct {
 		name  string
@@ -285,11 +289,11 @@ func TestTaskCreatedDuringRollout(t *testing.T) {
 		labels []string // labels of the slot's last task
 		want   bool
 	}{
-		{"unproven", api.UpdateStatus_UPDATING, []string{LabelRollout}, true},
-		{"unproven, rolled back", api.UpdateStatus_ROLLBACK_STARTED, []string{LabelRollout}, true},
-		{"proven", api.UpdateStatus_UPDATING, []string{LabelRollout, LabelProven}, false},
+		{"unproven", api.UpdateStatus_UPDATING, []string{taskstate.LabelRollout}, true},
+		{"unproven, rolled back", api.UpdateStatus_ROLLBACK_STARTED, []string{taskstate.LabelRollout}, true},
+		{"proven", api.UpdateStatus_UPDATING, []string{taskstate.LabelRollout, taskstate.LabelProven}, false},
 		{"of no rollout", api.UpdateStatus_UPDATING, nil, false},
-		{"the rollout is over", api.UpdateStatus_COMPLETED, []string{LabelRollout}, false},
+		{"the rollout is over", api.UpdateStatus_COMPLETED, []string{taskstate.LabelRollout}, false},
 	} {
 		x := taskAt(1, "n1", api.TaskStateShutdown, time.Hour)
 		x.DesiredState = api.TaskStateShutdown
@@ -303,12 +307,12 @@ func TestTaskCreatedDuringRollout(t *testing.T) {
 		if c.want {
 			want = rolloutID(v.Service)
 		}
-		if len(changes) != 1 || label(changes[0].Create[0], LabelRollout) != want {
+		if len(changes) != 1 || label(changes[0].Create[0], taskstate.LabelRollout) != want {
 			t.Errorf("%s: planned %+v", c.name, changes)
 		}
 		// A slot with only a removed task left has no version.
 		v.Tasks = []*api.Task{remove(x, epoch)}
-		if next := filled(v)[0].Create[0]; label(next, LabelRollout) != "" {
+		if next := filled(v)[0].Create[0]; label(next, taskstate.LabelRollout) != "" {
 			t.Errorf("%s, task removed: planned %+v", c.name, next)
 		}
 	}

@@ -152,8 +152,8 @@ func restartOf(s *snapshot.Snapshot, t *snapshot.Task) intent.Stop {
 func delaySpentInDoubt(t *api.Task) time.Duration {
 	c := condition.Of(t)
 	stoppedInDoubt := c.Cause == condition.Unhealthy && c.Stalled
-	if stoppedInDoubt && restart.PolicyOf(t).Delay == DefaultDelay {
-		return DefaultDelay
+	if stoppedInDoubt && restart.PolicyOf(t).Delay == restart.DefaultDelay {
+		return restart.DefaultDelay
 	}
 	return 0
 }
@@ -179,9 +179,6 @@ func errorWithBudget(t *api.Task, budget string) string {
 	note := fmt.Sprintf("%v%s)", reason.BudgetExhausted, budget)
 	return strings.TrimSpace(strings.TrimSpace(strings.TrimSuffix(t.Status.Err, note)) + " " + note)
 }
-
-// DefaultDelay is the restart delay of a spec that sets none.
-const DefaultDelay = restart.DefaultDelay
 
 // Exhausted reports whether a task is the last of a slot whose restart budget
 // is exhausted, and how the budget was spent: "3 attempts in 1m".

@@ -73,12 +73,6 @@ func CanariesOf(service *api.Service, tasks []*api.Task, nodes map[string]*api.N
 	return rollout.CanariesOf(View{Service: service, Tasks: tasks, Nodes: nodes})
 }
 
-// HasCanaries reports whether a service's spec waits for its promotion.
-func HasCanaries(tx store.ReadTx, serviceID string) bool {
-	v := view.Of(tx, serviceID, "")
-	return v.Service != nil && CanariesOf(v.Service, v.Tasks, v.Nodes) != nil
-}
-
 // Promote lets an update continue whose canaries are all healthy, also if an earlier failure has paused it.
 func Promote(tx store.Tx, serviceID string, now time.Time) error {
 	v := view.Of(tx, serviceID, "")

@@ -15,6 +15,7 @@ import (
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/facts"
 	"satld/internal/model/revision"
+	"satld/internal/model/traits"
 	"satld/swarmspec"
 )
 
@@ -295,7 +296,7 @@ func TestRestoredRevisionHasNoCanaries(t *testing.T) {
 		s.awaitStatus(api.UpdateStatus_ROLLBACK_COMPLETED)
 		s.awaitServing("v1", 4)
 		s.expectRevisions("v1 completed, v2 completed, v3 completed, v4 superseded, v1 completed", "v3")
-	}, labels(swarmspec.LabelCanaries, "1"))
+	}, labels(traits.LabelCanaries, "1"))
 }
 
 func TestReturningNodeGetsTheServingVersionDuringAHold(t *testing.T) {
@@ -312,7 +313,7 @@ func TestReturningNodeGetsTheServingVersionDuringAHold(t *testing.T) {
 				c.back(s)
 				s.awaitServing("v1", 4)
 				s.awaitHeld("v2", 4)
-			}, global, labels(swarmspec.LabelCanaries, "all", swarmspec.LabelCanaryTraffic, "none"))
+			}, global, labels(traits.LabelCanaries, "all", swarmspec.LabelCanaryTraffic, "none"))
 		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/condition"
+	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
@@ -18,7 +19,7 @@ import (
 func TestRoles(t *testing.T) {
 	const run = api.TaskStateRunning
 	failing := func(x *api.Task) { condition.Condition{Health: condition.Failing}.Put(&x.Status) }
-	unproven := func(x *api.Task) { setLabel(x, LabelRollout, "r") }
+	unproven := func(x *api.Task) { setLabel(x, taskstate.LabelRollout, "r") }
 	for name, c := range map[string]struct {
 		state          api.TaskState
 		node           string

@@ -40,7 +40,7 @@ func TestRoom(t *testing.T) {
 		return labelled(x, labels)
 	}
 	next := func(slot uint64, state api.TaskState, labels ...string) *api.Task {
-		return labelled(taskAt(slot, "n1", state, time.Minute), append([]string{LabelRollout, id}, labels...))
+		return labelled(taskAt(slot, "n1", state, time.Minute), append([]string{taskstate.LabelRollout, id}, labels...))
 	}
 	prepared := func(slots ...uint64) (out []*api.Task) {
 		for _, n := range slots {
@@ -58,18 +58,18 @@ func TestRoom(t *testing.T) {
 		{"no limit", 0, prepared(1), []uint64{1, 2, 3}},
 		{"one is down", 2, []*api.Task{next(1, starting)}, []uint64{2}},
 		{"one is down, its old task too", 2, []*api.Task{next(1, starting), old(1, starting)}, []uint64{1, 2}},
-		{"its old task serves", 2, []*api.Task{next(1, starting), old(1, run, LabelRollout, before)}, []uint64{1, 2}},
-		{"it failed", 2, []*api.Task{next(1, starting, LabelFailed, id)}, []uint64{2, 3}},
-		{"it had proved itself", 2, []*api.Task{next(1, starting, LabelProven, formatTime(epoch))}, []uint64{2, 3}},
-		{"an earlier rollout took it down", 2, []*api.Task{old(1, starting, LabelRollout, before)}, []uint64{2}},
-		{"the same, and its task has ended", 2, []*api.Task{old(1, ended, LabelRollout, before)}, []uint64{2}},
-		{"it had proved itself in the earlier rollout", 2, []*api.Task{old(1, starting, LabelRollout, before, LabelProven, formatTime(epoch))}, []uint64{2, 3}},
-		{"the same, and its task has ended", 2, []*api.Task{old(1, ended, LabelRollout, before, LabelProven, formatTime(epoch))}, []uint64{2, 3}},
+		{"its old task serves", 2, []*api.Task{next(1, starting), old(1, run, taskstate.LabelRollout, before)}, []uint64{1, 2}},
+		{"it failed", 2, []*api.Task{next(1, starting, taskstate.LabelFailed, id)}, []uint64{2, 3}},
+		{"it had proved itself", 2, []*api.Task{next(1, starting, taskstate.LabelProven, formatTime(epoch))}, []uint64{2, 3}},
+		{"an earlier rollout took it down", 2, []*api.Task{old(1, starting, taskstate.LabelRollout, before)}, []uint64{2}},
+		{"the same, and its task has ended", 2, []*api.Task{old(1, ended, taskstate.LabelRollout, before)}, []uint64{2}},
+		{"it had proved itself in the earlier rollout", 2, []*api.Task{old(1, starting, taskstate.LabelRollout, before, taskstate.LabelProven, formatTime(epoch))}, []uint64{2, 3}},
+		{"the same, and its task has ended", 2, []*api.Task{old(1, ended, taskstate.LabelRollout, before, taskstate.LabelProven, formatTime(epoch))}, []uint64{2, 3}},
 		{"its old task is not serving for another reason", 2, []*api.Task{old(1, starting)}, []uint64{2, 3}},
 		// It would take up room forever: nothing is rolled out there.
-		{"it has this spec and is not replaced any more", 1, []*api.Task{labelled(next(1, ended), []string{LabelRollout, before, LabelEnd, "none"})}, []uint64{2}},
+		{"it has this spec and is not replaced any more", 1, []*api.Task{labelled(next(1, ended), []string{taskstate.LabelRollout, before, taskstate.LabelEnd, "none"})}, []uint64{2}},
 		{"a task that is being monitored takes no room", 2, []*api.Task{next(1, run), old(1, run)}, []uint64{1, 2, 3}},
-		{"nor does one that proved itself earlier", 2, []*api.Task{next(1, ready, LabelProven, formatTime(epoch)), old(1, run)}, []uint64{1, 2, 3}},
+		{"nor does one that proved itself earlier", 2, []*api.Task{next(1, ready, taskstate.LabelProven, formatTime(epoch)), old(1, run)}, []uint64{1, 2, 3}},
 	} {
 		service := serviceOf(4)
 		service.Spec.Update.Parallelism, service.Spec.Update.FailureAction = c.parallelism, api.UpdateConfig_CONTINUE
@@ -98,11 +98,11 @@ func TestPausedTaskGivesRoomToItsPredecessor(t *testing.T) {
 		old := taskAt(1, "", api.TaskStatePending, time.Hour)
 		old.ID, old.DesiredState, old.Status.Err = "old", api.TaskStateRunning, "no suitable node"
 		withOlderSpec(old)
-		setLabel(old, LabelRollout, "earlier")
+		setLabel(old, taskstate.LabelRollout, "earlier")
 		taskstate.Update(old, func(state *taskstate.State) { state.Placement.Refusals = refusal })
 		next := taskAt(1, "n1", api.TaskStateReady, time.Minute)
 		next.DesiredState = api.TaskStateReady
-		setLabel(next, LabelRollout, "later")
+		setLabel(next, taskstate.LabelRollout, "later")
 		service := serviceOf(1)
 		service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_PAUSED, StartedAt: timestamp(epoch)}
 

@@ -35,7 +35,7 @@ func TestSuccessorWaitsForStop(t *testing.T) {
 		return o
 	}
 	unlabelled := stoppingTask(1, "n1", 0)
-	delete(unlabelled.Annotations.Labels, LabelStopped)
+	delete(unlabelled.Annotations.Labels, taskstate.LabelStopped)
 	removed := remove(taskAt(1, "n1", api.TaskStateRunning, time.Hour), epoch.Add(-20*time.Second))
 	removed.ID += "-removed"
 	dead := stoppingTask(1, "n1", 5*time.Second)
@@ -75,9 +75,9 @@ func TestSuccessorWaitsForStop(t *testing.T) {
 		}
 	}
 	// A second order to stop keeps the time of the first.
-	changes, _ := Plan(View{Service: serviceOf(0), Tasks: []*api.Task{stoppingTask(1, "n1", time.Minute), taskAt(1, "n1", api.TaskStateRunning, time.Hour)}, Nodes: upNodes("n1")}, epoch)
-	if got := changes[0].Update[0]; got.DesiredState != api.TaskStateRemove || label(got, LabelStopped) != formatTime(epoch.Add(-time.Minute)) {
-		t.Errorf("the stop time became %s", label(got, LabelStopped))
+	changes := Plan(View{Service: serviceOf(0), Tasks: []*api.Task{stoppingTask(1, "n1", time.Minute), taskAt(1, "n1", api.TaskStateRunning, time.Hour)}, Nodes: upNodes("n1")}, epoch).Changes
+	if got := changes[0].Update[0]; got.DesiredState != api.TaskStateRemove || label(got, taskstate.LabelStopped) != formatTime(epoch.Add(-time.Minute)) {
+		t.Errorf("the stop time became %s", label(got, taskstate.LabelStopped))
 	}
 }
 
@@ -92,7 +92,7 @@ func TestDeadlineRunsFromTheStop(t *testing.T) {
 		t.Errorf("the deadline is %v from now, the limit is %v", at.Sub(epoch), limit)
 	}
 	// A predecessor that ended by itself does not extend the deadline.
-	setLabel(before, LabelStopped, formatTime(epoch.Add(-10*time.Second)))
+	setLabel(before, taskstate.LabelStopped, formatTime(epoch.Add(-10*time.Second)))
 	s = snapshot.New(s.View, epoch)
 	if at, _ := s.Tasks[0].StartDeadline(); at.Sub(epoch) != PrepareLimit-2*time.Minute {
 		t.Errorf("the deadline is %v from now, after a task that was not waited for", at.Sub(epoch))
@@ -132,7 +132,7 @@ func TestEarly(t *testing.T) {
 		"failed":                 {func(x *api.Task) { x.Status.State = api.TaskStateFailed }, true},
 		"of an older spec":       {withOlderSpec, true},
 		"its node is down":       {func(x *api.Task) { x.NodeID = "down" }, true},
-		"due":                    {func(x *api.Task) { setLabel(x, LabelDue, formatTime(epoch)) }, false},
+		"due":                    {func(x *api.Task) { setLabel(x, taskstate.LabelDue, formatTime(epoch)) }, false},
 		"it was due before":      {func(x *api.Task) { x.DesiredState = api.TaskStateRunning }, false},
 		"still preparing":        {func(x *api.Task) { x.Status.State = api.TaskStatePreparing }, false},
 		"taken off by its node":  {func(x *api.Task) { x.Status.Message = "task rejected by constraint enforcer" }, false},
@@ -140,7 +140,7 @@ func TestEarly(t *testing.T) {
 	} {
 		x := taskAt(1, "n1", api.TaskStateRejected, 0)
 		x.DesiredState = api.TaskStateReady
-		setLabel(x, LabelDue, formatTime(epoch.Add(10*time.Second)))
+		setLabel(x, taskstate.LabelDue, formatTime(epoch.Add(10*time.Second)))
 		if c.change != nil {
 			c.change(x)
 		}
@@ -270,8 +270,8 @@ func TestEmptiedSlotOfARolloutIsFilled(t *testing.T) {
 	next, old := stop(taskAt(1, "n1", api.TaskStateShutdown, time.Hour), epoch), stop(taskAt(1, "n1", api.TaskStateShutdown, time.Minute), epoch)
 	old.ID += "-old"
 	withOlderSpec(old)
-	setLabel(next, LabelRollout, rolloutID(service))
-	if changes, _ := Plan(View{Service: service, Tasks: []*api.Task{next, old}, Nodes: upNodes("n1")}, epoch); len(changes) != 1 || len(changes[0].Create) != 1 {
+	setLabel(next, taskstate.LabelRollout, rolloutID(service))
+	if changes := Plan(View{Service: service, Tasks: []*api.Task{next, old}, Nodes: upNodes("n1")}, epoch).Changes; len(changes) != 1 || len(changes[0].Create) != 1 {
 		t.Errorf("planned %+v", changes)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/crontab"
+	"satld/internal/model/jobrun"
 	"satld/swarmspec"
 )
 
@@ -43,9 +45,10 @@ func TestSchedule(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			service := serviceOf(1)
 			service.Spec.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{TotalCompletions: 1}}
-			service.Spec.Annotations.Labels = map[string]string{LabelSchedule: "0 3 * * *", LabelMissed: c.missed}
+			service.Spec.Annotations.Labels = map[string]string{jobrun.LabelSchedule: "0 3 * * *", jobrun.LabelMissed: c.missed}
 			service.JobStatus = &api.JobStatus{LastExecution: timestamp(c.last)}
-			changes, next := Plan(View{Service: service, Tasks: []*api.Task{c.task}}, c.now)
+			result := Plan(View{Service: service, Tasks: []*api.Task{c.task}}, c.now)
+			changes, next := result.Changes, result.Next
 			if (len(changes) == 1) != c.run || !next.Equal(c.next) {
 				t.Fatalf("%d changes, next look at %v; want run %v, %v", len(changes), next, c.run, c.next)
 			}
@@ -75,7 +78,7 @@ func TestParseSchedule(t *testing.T) {
 		"0 0 30 2 *":                      "0001-01-01T00:00:00Z", // never
 	} {
 		got := ""
-		if s, err := ParseSchedule(text); err == nil {
+		if s, err := crontab.Parse(text); err == nil {
 			got = s.Next(from).UTC().Format(time.RFC3339)
 		}
 		if got != want {
@@ -91,7 +94,7 @@ func TestScheduledJob(t *testing.T) {
 		s.update(func(tx store.Tx) error {
 			spec := simSpec(1, func(spec *api.ServiceSpec) {
 				spec.Mode = &api.ServiceSpec_ReplicatedJob{ReplicatedJob: &api.ReplicatedJob{MaxConcurrent: 1, TotalCompletions: 1}}
-				spec.Annotations.Labels = map[string]string{LabelSchedule: "@every 1h"}
+				spec.Annotations.Labels = map[string]string{jobrun.LabelSchedule: "@every 1h"}
 			})
 			return store.CreateService(tx, &api.Service{ID: "web", Spec: spec, SpecVersion: &api.Version{}, JobStatus: &api.JobStatus{LastExecution: timestamp(time.Now())}})
 		})

@@ -11,6 +11,8 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/condition"
+	"satld/internal/model/depends"
+	"satld/internal/model/taskstate"
 	"satld/swarmspec"
 )
 
@@ -29,7 +31,7 @@ func (s *sim) announceShutdown(id string, on bool) {
 func (s *sim) awaitStaying(n int) {
 	s.t.Helper()
 	s.await(5*time.Second, "the tasks are told to stay", func() bool {
-		return len(slices.DeleteFunc(s.serving(), func(x *api.Task) bool { return label(x, swarmspec.LabelStays) == "" })) == n
+		return len(slices.DeleteFunc(s.serving(), func(x *api.Task) bool { return label(x, taskstate.LabelStays) == "" })) == n
 	})
 }
 
@@ -79,14 +81,14 @@ func TestShutdownKeepsStartOrder(t *testing.T) {
 		s.update(func(tx store.Tx) error {
 			return store.CreateService(tx, &api.Service{ID: "db", Spec: db, SpecVersion: &api.Version{}})
 		})
-		s.create(simSpec(2, func(spec *api.ServiceSpec) { spec.Annotations.Labels = map[string]string{LabelAfter: "db"} }))
+		s.create(simSpec(2, func(spec *api.ServiceSpec) { spec.Annotations.Labels = map[string]string{depends.LabelAfter: "db"} }))
 		s.awaitServing("v1", 2)
 		s.announceShutdown("n1", true)
 		s.awaitStaying(2)
 		for i, x := range s.serving() {
 			s.failWith(x, condition.TextMachineRestarted)
 			s.await(5*time.Second, "its successor waits for the database, and has used no budget", func() bool {
-				return len(slices.DeleteFunc(s.tasks(), func(x *api.Task) bool { return label(x, LabelAwaits) == "" || tallyOf(x).Count > 0 })) == i+1
+				return len(slices.DeleteFunc(s.tasks(), func(x *api.Task) bool { return label(x, taskstate.LabelAwaits) == "" || tallyOf(x).Count > 0 })) == i+1
 			})
 		}
 	})
@@ -115,7 +117,7 @@ func TestShutdownDuringRollback(t *testing.T) {
 				s.announceShutdown("n1", true)
 				s.rollback()
 				s.await(time.Minute, "all tasks on n1 are told to stop", func() bool {
-					if slices.ContainsFunc(s.tasks(), func(x *api.Task) bool { return label(x, swarmspec.LabelStays) != "" }) {
+					if slices.ContainsFunc(s.tasks(), func(x *api.Task) bool { return label(x, taskstate.LabelStays) != "" }) {
 						t.Fatalf("the node does not wait for a successor\n%s", s.dump())
 					}
 					return !slices.ContainsFunc(s.tasks(), func(x *api.Task) bool { return x.NodeID == "n1" && !toldToStop(x) })

@@ -51,7 +51,7 @@ func (s *sim) allocate(ctx context.Context) {
 						return nil
 					}
 					t.Status.Err = "volume data is moving"
-					setLabel(t, LabelVolume, "data")
+					setLabel(t, taskstate.LabelVolume, "data")
 					return store.UpdateTask(tx, t)
 				}
 				if svc := store.GetService(tx, t.ServiceID); svc != nil && svc.Spec.Endpoint != nil {

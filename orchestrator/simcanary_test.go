@@ -13,6 +13,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/snapshot"
 	"satld/swarmspec"
 )
@@ -79,13 +80,13 @@ func isSound(t *api.Task) bool {
 // successor checks what a task that follows a failed one says about delay and budget.
 func (w *watcher) successor(s *snapshot.Snapshot, sl *snapshot.Slot, t *api.Task) {
 	// Twice, because its predecessor may have been a stand-in that failed before it was due.
-	if p := restart.PolicyOf(t); labelTime(t, LabelDue).After(s.Now.Add(2 * max(p.Delay, p.Backoff.Max))) {
+	if p := restart.PolicyOf(t); labelTime(t, taskstate.LabelDue).After(s.Now.Add(2 * max(p.Delay, p.Backoff.Max))) {
 		w.violation("task %s is due after the longest delay", t.ID)
 	}
 	for _, o := range stored(sl.Tasks) {
 		if was := w.before[o.ID]; was != nil && was.DesiredState <= api.TaskStateRunning && o.DesiredState > api.TaskStateRunning && condition.Of(o).Excused() &&
 			releaseOf(&o.Spec) == releaseOf(&t.Spec) &&
-			(tallyOf(t).Count > tallyOf(o).Count || label(t, LabelFailed) != label(was, LabelFailed)) {
+			(tallyOf(t).Count > tallyOf(o).Count || label(t, taskstate.LabelFailed) != label(was, taskstate.LabelFailed)) {
 			w.violation("the excused failure of task %s has counted", o.ID)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/depends"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/revision"
 	"satld/internal/store/storepeek"
@@ -39,7 +40,7 @@ func inStack(image string) func(*api.ServiceSpec) {
 		spec.Task.GetContainer().Image = image
 		labels(dockerlabel.Stack, "shop", revision.LabelStackImage, image)(spec)
 		if spec.Annotations.Name == "web" {
-			labels(LabelAfter, "migrate")(spec)
+			labels(depends.LabelAfter, "migrate")(spec)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/orchestrator/internal/view"
 )
@@ -135,7 +136,7 @@ func (s *sim) hold(node string) {
 			if t == nil || ended(t) || t.DesiredState > api.TaskStateRunning {
 				return nil
 			}
-			setLabel(t, LabelVolumeLost, "volume data is moving")
+			setLabel(t, taskstate.LabelVolumeLost, "volume data is moving")
 			return store.UpdateTask(tx, t)
 		})
 	}

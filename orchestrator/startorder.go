@@ -20,11 +20,6 @@ import (
 	"satld/swarmspec"
 )
 
-// LabelAfter is the service label with the names of services, separated by commas, that
-// must be healthy before its first tasks start. In a stack, names of its own services
-// need no prefix. Updates wait for the jobs among them.
-const LabelAfter = swarmspec.LabelAfter
-
 // After returns the names of the services that must be healthy before a service with these
 // labels starts. Each may be that of a service in the same stack.
 func After(labels map[string]string) (names []string) {
@@ -39,7 +34,7 @@ func InStack(labels map[string]string, name string, exists func(string) bool) st
 
 // FailedFirstJob returns the failed task of a job that keeps the first tasks of a service from starting, or nil.
 func FailedFirstJob(tx store.ReadTx, service *api.Service) *api.Task {
-	if service.Spec.Annotations.Labels[LabelAfter] == "" {
+	if service.Spec.Annotations.Labels[depends.LabelAfter] == "" {
 		return nil
 	}
 	v := view.Of(tx, service.ID, "")

@@ -10,13 +10,14 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/depends"
 	"satld/internal/model/dockerlabel"
 )
 
 // TestStartOrder starts a service of a stack after its database.
 func TestStartOrder(t *testing.T) {
 	simulate(t, 2, func(s *sim) {
-		labels := map[string]string{dockerlabel.Stack: "shop", LabelAfter: "db"}
+		labels := map[string]string{dockerlabel.Stack: "shop", depends.LabelAfter: "db"}
 		s.create(simSpec(2, func(spec *api.ServiceSpec) { spec.Annotations.Labels = labels }))
 		s.await(10*time.Second, "the tasks are prepared and say why they wait", func() bool {
 			ready := 0
@@ -62,7 +63,7 @@ func TestMigrationServiceWaitsForTheRestartOfItsDatabase(t *testing.T) {
 				return store.CreateService(tx, &api.Service{ID: "db", Spec: db, SpecVersion: &api.Version{}})
 			})
 			s.create(simSpec(1, func(spec *api.ServiceSpec) {
-				spec.Annotations.Labels, spec.Task.Restart = map[string]string{LabelAfter: "db"}, &api.RestartPolicy{Condition: condition}
+				spec.Annotations.Labels, spec.Task.Restart = map[string]string{depends.LabelAfter: "db"}, &api.RestartPolicy{Condition: condition}
 			}))
 			ran := func(image string) func() bool {
 				return func() bool {

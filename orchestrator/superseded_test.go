@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/taskstate"
 )
 
 func TestPauseKeepsOneUnprovenOldTask(t *testing.T) {
@@ -15,9 +17,10 @@ func TestPauseKeepsOneUnprovenOldTask(t *testing.T) {
 	v.Nodes = upNodes("n1", "n2", "n3")
 	for _, old := range []*api.Task{first, second} {
 		withOlderSpec(old)
-		setLabel(old, LabelRollout, "earlier")
+		setLabel(old, taskstate.LabelRollout, "earlier")
 	}
-	changes, next := Plan(v, epoch)
+	result := Plan(v, epoch)
+	changes, next := result.Changes, result.Next
 	if len(changes) > 0 || next.IsZero() {
 		t.Fatalf("before any task has served for the window: changes %v, next look at %v", changes, next)
 	}

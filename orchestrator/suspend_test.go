@@ -9,6 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/depends"
 	"satld/internal/model/facts"
 	"satld/internal/model/taskstate"
 )
@@ -105,7 +106,7 @@ func TestSuspendedTaskKeepsTheStartOrder(t *testing.T) {
 		s.awaitServing("v1", 1)
 		s.stopKeeping()
 		s.change(func(spec *api.ServiceSpec) {
-			spec.Annotations.Labels = map[string]string{LabelAfter: "db"}
+			spec.Annotations.Labels = map[string]string{depends.LabelAfter: "db"}
 			spec.Mode = &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: 1}}
 		})
 		time.Sleep(time.Hour)

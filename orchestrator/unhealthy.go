@@ -37,7 +37,7 @@ func planRelief(s *snapshot.Snapshot) (intents []intent.Intent) {
 			continue
 		}
 		if !hasTurn(s) {
-			return append(intents, intent.Wait(s.Now.Add(DefaultDelay))) // turns also end by deadlines
+			return append(intents, intent.Wait(s.Now.Add(restart.DefaultDelay))) // turns also end by deadlines
 		}
 		return []intent.Intent{withStandIn(old, cause.Relief)}
 	}
@@ -91,7 +91,7 @@ func MayReplace(v View, taskID string, now time.Time) (may, grant bool) {
 
 func mayStopUnhealthy(s *snapshot.Snapshot, t *snapshot.Task) bool {
 	if s.Quorum().Lost() {
-		userLimit := s.Service.Spec.Annotations.Labels[LabelParallelism] != ""
+		userLimit := s.Service.Spec.Annotations.Labels[healthcheck.LabelReplaceParallelism] != ""
 		return mayRestartMember(s, t) && (!userLimit || hasTurn(s))
 	}
 	if isLastFallback(s, t) {
@@ -160,7 +160,7 @@ const unlimited = math.MaxInt
 // Replacement may not cure a failure that all tasks share. So with the preset it begins with one, and speeds up as
 // successors serve: of 10 unhealthy tasks, one is replaced at a time until 4 serve, then two, and from 6 on three.
 func replaceLimit(s *snapshot.Snapshot) int {
-	if limit, err := strconv.Atoi(s.Service.Spec.Annotations.Labels[LabelParallelism]); err == nil && limit > 0 {
+	if limit, err := strconv.Atoi(s.Service.Spec.Annotations.Labels[healthcheck.LabelReplaceParallelism]); err == nil && limit > 0 {
 		return limit
 	}
 	if !keepsUnhealthy(s) {

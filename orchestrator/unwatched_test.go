@@ -22,7 +22,7 @@ func TestRevisionIsStableOnlyIfTaskHasWorked(t *testing.T) {
 		v := View{Service: serviceOf(1), Nodes: upNodes("n1"), Tasks: []*api.Task{taskAt(1, "n1", state, time.Second)}}
 		v.Service.UpdateStatus = rolloutstate.State{Phase: rolloutstate.Updating, StartedAt: epoch}.Status()
 		s, v := inStore(t, []*api.Service{v.Service}, v.Tasks...)
-		changes, _ := Plan(v, epoch)
+		changes := Plan(v, epoch).Changes
 		if err := intent.Store(t.Context(), s, v, changes, slog.New(slog.DiscardHandler)); err != nil {
 			t.Fatal(err)
 		}

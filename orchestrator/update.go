@@ -16,6 +16,7 @@ import (
 	"satld/internal/model/revision"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
 	"satld/orchestrator/internal/rollout"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
@@ -293,7 +294,7 @@ func besideRollout(old *api.Service, spec *api.ServiceSpec) bool {
 		return false
 	}
 	next := &api.Service{Spec: *spec, UpdateStatus: old.UpdateStatus}
-	return before[swarmspec.LabelCanaries] == after[swarmspec.LabelCanaries] && specs.RolloutConfig(old) == specs.RolloutConfig(next)
+	return before[traits.LabelCanaries] == after[traits.LabelCanaries] && specs.RolloutConfig(old) == specs.RolloutConfig(next)
 }
 
 // sameTasks reports whether a running task of a service also matches another spec.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/traits"
 	"satld/swarmspec"
 )
 
@@ -100,7 +101,7 @@ func TestHoldOutlivesItsTasks(t *testing.T) {
 				s.awaitServing("v2", 4)
 				s.mustPromote()
 				s.expectCompleted("v2", 4)
-			}, c.mode, labels(swarmspec.LabelCanaries, "all", swarmspec.LabelCanaryTraffic, "none"))
+			}, c.mode, labels(traits.LabelCanaries, "all", swarmspec.LabelCanaryTraffic, "none"))
 		})
 	}
 }
@@ -116,5 +117,5 @@ func TestConstraintsOfAGlobalServiceAwaitThePromotion(t *testing.T) {
 		s.mustPromote()
 		s.awaitServing("v1", 0)
 		s.expectCompleted("v2", 1)
-	}, global, labels(swarmspec.LabelCanaries, "1"))
+	}, global, labels(traits.LabelCanaries, "1"))
 }

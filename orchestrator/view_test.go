@@ -36,7 +36,7 @@ func TestTasksOfDownNodes(t *testing.T) {
 		var one View
 		s.View(func(tx store.ReadTx) { all, one = view.All(tx, leader), view.Of(tx, "web", leader) })
 		for _, v := range []View{one, all["web"]} {
-			if changes, _ := Plan(v, epoch); len(changes) > 0 != replaced {
+			if changes := Plan(v, epoch).Changes; len(changes) > 0 != replaced {
 				t.Errorf("leader %s: planned %d changes: %+v", leader, len(changes), changes)
 			}
 		}

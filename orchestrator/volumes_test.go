@@ -10,8 +10,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/traits"
 	"satld/orchestrator/internal/view"
-	"satld/swarmspec"
 )
 
 // TestHoldDuringUpdate moves the volume of a service that is being updated. The update waits, however
@@ -123,7 +123,7 @@ func TestDirectoryHoldsTasks(t *testing.T) {
 		for _, x := range s.serving() {
 			err := s.store.Update(func(tx store.Tx) error {
 				x := store.GetTask(tx, x.ID)
-				setLabel(x, swarmspec.LabelDirectory, "/srv/data")
+				setLabel(x, traits.LabelDirectory, "/srv/data")
 				return store.UpdateTask(tx, x)
 			})
 			if err != nil {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/taskstate"
 )
 
 func TestWaits(t *testing.T) {
@@ -25,7 +27,7 @@ func TestWaits(t *testing.T) {
 		{api.TaskStateShutdown, api.TaskStateFailed, time.Minute, ""},
 	} {
 		task := &api.Task{DesiredState: c.desired, Status: api.TaskStatus{State: c.state}}
-		setLabel(task, LabelDue, formatTime(now.Add(c.due)))
+		setLabel(task, taskstate.LabelDue, formatTime(now.Add(c.due)))
 		if got := DelayText(task, now); got != c.want {
 			t.Errorf("%+v: got %q", c, got)
 		}

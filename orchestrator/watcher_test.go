@@ -14,10 +14,10 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/restart"
+	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/snapshot"
-	"satld/swarmspec"
 )
 
 // watcher checks the invariants of the store after every commit, and counts
@@ -185,7 +185,7 @@ func (w *watcher) slot(s *snapshot.Snapshot, sl *snapshot.Slot) {
 		w.violation("slot %v has %d stand-ins", sl.Key, len(sl.StandIns))
 	}
 	first := func(c *api.UpdateConfig) bool { return c != nil && c.Order == api.UpdateConfig_START_FIRST }
-	if _, beside := s.Service.Spec.Annotations.Labels[swarmspec.LabelCanaries]; wanted > 1 && !beside && !first(s.Service.Spec.Update) && !first(s.Service.Spec.Rollback) {
+	if _, beside := s.Service.Spec.Annotations.Labels[traits.LabelCanaries]; wanted > 1 && !beside && !first(s.Service.Spec.Update) && !first(s.Service.Spec.Rollback) {
 		w.violation("slot %v has %d tasks in desired state RUNNING", sl.Key, wanted)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"satld/internal/model/portaddr"
 	"satld/internal/model/replica"
 	"satld/internal/model/rolloutstate"
+	"satld/internal/model/traits"
 	"satld/network"
 	"satld/traffic"
 	"satld/traffic/redirect"
@@ -42,7 +43,7 @@ func ServiceNames(s *api.Service, get func(id string) *api.Network) traffic.Back
 
 func endpointsOf(spec *api.ServiceSpec, get func(id string) *api.Network) (endpoints []traffic.Endpoint) {
 	for _, a := range attachmentsOf(spec) {
-		if n := get(a.Target); n != nil && IsHostNetwork(n) {
+		if n := get(a.Target); n != nil && traits.IsHostNetwork(n) {
 			return nil
 		}
 		endpoints = append(endpoints, traffic.Endpoint{NetworkID: a.Target, Aliases: a.Aliases})

@@ -15,18 +15,13 @@ import (
 	"satld/traffic"
 )
 
-// Service labels that make an update begin with canaries.
+// Service labels of an update that begins with canaries, see traits.LabelCanaries.
 const (
-	// LabelCanaries is how many new tasks start beside old ones before the update holds: a number, or "all".
-	LabelCanaries = traits.LabelCanaries
 	// LabelCanaryTraffic is a CanaryTraffic.
 	LabelCanaryTraffic = "satl.update.canary-traffic"
 	// LabelPromoteAfter is how long the canaries must stay healthy for the update to continue by itself.
 	LabelPromoteAfter = "satl.update.promote-after"
 )
-
-// LabelCanary is set on a task until it is promoted, and has its CanaryTraffic.
-const LabelCanary = taskstate.LabelCanary
 
 // CanariesLabel is an engine label of the nodes whose release knows canaries.
 const CanariesLabel = "satl.canaries"
@@ -60,11 +55,11 @@ type Canaries struct {
 
 // CanariesOf reads the labels of a service. Invalid ones give no canaries and an error.
 func CanariesOf(labels map[string]string) (Canaries, error) {
-	count, ok := labels[LabelCanaries]
+	count, ok := labels[traits.LabelCanaries]
 	if !ok {
 		for _, name := range []string{LabelCanaryTraffic, LabelPromoteAfter} {
 			if _, set := labels[name]; set {
-				return Canaries{}, fmt.Errorf("label %s needs %s", name, LabelCanaries)
+				return Canaries{}, fmt.Errorf("label %s needs %s", name, traits.LabelCanaries)
 			}
 		}
 		return Canaries{}, nil
@@ -73,7 +68,7 @@ func CanariesOf(labels map[string]string) (Canaries, error) {
 	if count != "all" {
 		n, err := strconv.ParseUint(count, 10, 31)
 		if err != nil {
-			return Canaries{}, fmt.Errorf("label %s must be a number of tasks or all, not %q", LabelCanaries, count)
+			return Canaries{}, fmt.Errorf("label %s must be a number of tasks or all, not %q", traits.LabelCanaries, count)
 		}
 		c.Count = int(n)
 	}
@@ -92,4 +87,6 @@ func CanariesOf(labels map[string]string) (Canaries, error) {
 }
 
 // CanaryOf returns the kind of canary that a task is.
-func CanaryOf(t *api.Task) CanaryTraffic { return CanaryTraffic(t.Annotations.Labels[LabelCanary]) }
+func CanaryOf(t *api.Task) CanaryTraffic {
+	return CanaryTraffic(t.Annotations.Labels[taskstate.LabelCanary])
+}

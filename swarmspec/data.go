@@ -12,14 +12,8 @@ import (
 	"satld/internal/model/traits"
 )
 
-// LabelBindPlacement is the service label that lets tasks leave the directories that they mount. Its only
-// value is volume.PlaceAnywhere.
-const LabelBindPlacement = traits.LabelBindPlacement
-
 // Labels that the allocator sets on tasks with bind mounts.
 const (
-	// LabelDirectory names a directory or file with data that keeps the task on its node.
-	LabelDirectory = traits.LabelDirectory
 	// LabelInUse lists the sources that services keep data in, as a JSON array. The node must not create them.
 	LabelInUse = "satl.bind.in-use"
 	// LabelDisks lists the mount points of the disks with data, which are sources or above these, in the same form.

@@ -8,8 +8,6 @@ import (
 	"strconv"
 
 	"github.com/moby/swarmkit/v2/api"
-
-	"satld/internal/model/traits"
 )
 
 const (
@@ -99,9 +97,6 @@ func AttachmentAddr(at *api.NetworkAttachment) (netip.Prefix, bool) {
 	p, err := netip.ParsePrefix(at.Addresses[0])
 	return p, err == nil
 }
-
-// IsHostNetwork reports whether a network represents the host's own network stack.
-func IsHostNetwork(n *api.Network) bool { return traits.IsHostNetwork(n) }
 
 // Publishes reports whether the endpoint of a service or a task, which may be nil, has a port
 // that is published in a mode.

@@ -20,7 +20,7 @@ import (
 
 // orLeave ends the advice for a task that waits for a directory.
 const orLeave = "If the service can do without this data, or other nodes have it too, give it the label " +
-	swarmspec.LabelBindPlacement + "=" + volume.PlaceAnywhere
+	traits.LabelBindPlacement + "=" + volume.PlaceAnywhere
 
 // placeByBinds narrows the placement that a task has by its volumes to a node with the data of its bind mounts.
 func (p *volumePlacer) placeByBinds(t *api.Task, at placement) placement {
@@ -128,9 +128,9 @@ func (d *directories) labelled(t *api.Task) *api.Task {
 		return t
 	}
 	for key, value := range map[string]string{
-		swarmspec.LabelDirectory: d.holding(t),
-		swarmspec.LabelInUse:     swarmspec.FormatSources(d.inUse(t)),
-		swarmspec.LabelDisks:     swarmspec.FormatSources(d.disks(t)),
+		traits.LabelDirectory: d.holding(t),
+		swarmspec.LabelInUse:  swarmspec.FormatSources(d.inUse(t)),
+		swarmspec.LabelDisks:  swarmspec.FormatSources(d.disks(t)),
 	} {
 		if t.Annotations.Labels[key] == value {
 			continue

@@ -139,7 +139,7 @@ func TestReplicaReturnsToItsDirectory(t *testing.T) {
 		"node is excluded":         {func(s *bindSite) { s.db.Spec.Task.Placement.Constraints = []string{"node.id==n1"} }, onN2 + "the service's"},
 		"vanished":                 {func(s *bindSite) { s.found(filled, missing) }, "directory /srv/shop/data with the data of service db is missing on node n2"},
 		"deleted with its service": {func(s *bindSite) { s.found(missing, missing); s.db.ID = "new" }, "stays on n2"},
-		"label":                    {func(s *bindSite) { s.db.Spec.Annotations.Labels[swarmspec.LabelBindPlacement] = "any" }, "anywhere"},
+		"label":                    {func(s *bindSite) { s.db.Spec.Annotations.Labels[traits.LabelBindPlacement] = "any" }, "anywhere"},
 		"another path":             {func(s *bindSite) { mountOf(s.db).Source += "2" }, "anywhere"},
 		"predecessor stops":        {func(s *bindSite) { s.running(s.db, "n2").DesiredState = api.TaskStateShutdown }, "directory /srv/shop/data is still used"},
 		"volume elsewhere": {func(s *bindSite) {

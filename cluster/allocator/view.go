@@ -38,7 +38,7 @@ func (s *scope) note(event events.Event) {
 	case api.EventUpdateService:
 		s.addService(e.Service)
 		s.addService(e.OldService)
-		s.placements = s.placements || serviceHasBinds(e.Service) // for swarmspec.LabelBindPlacement
+		s.placements = s.placements || serviceHasBinds(e.Service) // for traits.LabelBindPlacement
 	case api.EventDeleteService:
 		s.addService(e.Service)
 	case api.EventUpdateTask:
@@ -270,7 +270,7 @@ func writesData(t *api.Task) bool {
 
 // awaitsDataLabel reports whether a task runs, and may be the first to write to a directory.
 func awaitsDataLabel(t *api.Task) bool {
-	if t.Status.State != api.TaskStateRunning || t.Annotations.Labels[swarmspec.LabelDirectory] != "" {
+	if t.Status.State != api.TaskStateRunning || t.Annotations.Labels[traits.LabelDirectory] != "" {
 		return false
 	}
 	return hasBinds(t)

@@ -18,6 +18,7 @@ import (
 	"satld/cluster"
 	"satld/cluster/nodeapi"
 	"satld/internal/model/condition"
+	"satld/internal/model/traits"
 	"satld/internal/model/volumeapi"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -133,9 +134,9 @@ func (o *Operator) together(ctx context.Context, c *copier, name string) (names 
 			if condition.Held(t) && !condition.Of(t).Suspended { // the move would delete what a backup tool may be copying
 				return nil, nil, errdefs.ErrConflict.WithMessage(fmt.Sprintf("the container of task %s was stopped, perhaps for a backup: start it first", orchestrator.Name(t)))
 			}
-			if dir := t.Annotations.Labels[swarmspec.LabelDirectory]; dir != "" {
+			if dir := t.Annotations.Labels[traits.LabelDirectory]; dir != "" {
 				return nil, nil, errdefs.ErrConflict.WithMessage(fmt.Sprintf("task %s also has data in directory %s, which does not move with the volume: "+
-					"copy it, and give the service the label %s=any", orchestrator.Name(t), dir, swarmspec.LabelBindPlacement))
+					"copy it, and give the service the label %s=any", orchestrator.Name(t), dir, traits.LabelBindPlacement))
 			}
 			tasks = append(tasks, t)
 			for _, other := range o.Cluster.VolumesOf(t) {

@@ -10,7 +10,6 @@ import (
 
 	"satld/internal/model/restart"
 	"satld/internal/util/fault"
-	"satld/orchestrator"
 )
 
 // maxBackoff bounds the labels of the back-off. A longer time is probably in the wrong unit.
@@ -48,7 +47,7 @@ func RestartDelay(spec *swarm.ServiceSpec) time.Duration {
 	if p := spec.TaskTemplate.RestartPolicy; p != nil && p.Delay != nil {
 		return *p.Delay
 	}
-	return orchestrator.DefaultDelay
+	return restart.DefaultDelay
 }
 
 // backoffWarning warns if the growing delays before the last attempt do not fit into the budget's window.

@@ -25,10 +25,10 @@ func admitCanaries(spec *swarm.ServiceSpec) error {
 	case c.Count == 0:
 		return nil
 	case hasJobMode(spec):
-		return fault.Invalid("label %s is not supported for jobs", swarmspec.LabelCanaries)
+		return fault.Invalid("label %s is not supported for jobs", traits.LabelCanaries)
 	case spec.Mode.Global != nil && port != 0:
 		return fault.Invalid("label %s cannot be used with port %d (mode host) in mode global: a canary and the old task of its node cannot share the port",
-			swarmspec.LabelCanaries, port)
+			traits.LabelCanaries, port)
 	}
 	return nil
 }
@@ -53,7 +53,7 @@ func canaryWarnings(spec *swarm.ServiceSpec, onHost bool) (warnings []string) {
 		return nil
 	}
 	warn := func(format string, args ...any) {
-		warnings = append(warnings, fmt.Sprintf("service %s: with label %s, ", spec.Name, swarmspec.LabelCanaries)+fmt.Sprintf(format, args...))
+		warnings = append(warnings, fmt.Sprintf("service %s: with label %s, ", spec.Name, traits.LabelCanaries)+fmt.Sprintf(format, args...))
 	}
 	d := traits.OfRequest(spec)
 	if onHost {

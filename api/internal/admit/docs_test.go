@@ -13,6 +13,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/host/display"
 	"satld/internal/host/platform"
+	"satld/internal/model/depends"
 	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
 	"satld/internal/model/portaddr"
@@ -20,6 +21,7 @@ import (
 	"satld/internal/model/replica"
 	"satld/internal/model/restart"
 	"satld/internal/model/taskopts"
+	"satld/internal/model/traits"
 	"satld/internal/model/volumeapi"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -56,19 +58,19 @@ func TestDocsListTheLabels(t *testing.T) {
 			{healthcheck.LabelNotReady, "true", "the service's names [also lead to starting and unhealthy tasks](dns.md#peers-that-must-meet-before-they-are-healthy), for clusters whose members must find each other first"},
 			{allocator.LabelNameVIP, "true", "the name resolves to the [virtual IP](addresses.md#virtual-ips)"},
 			{portaddr.Label, "127.0.0.1:5432:5432", "publishes these ports, separated by commas, [only on their addresses](addresses.md#ports-on-one-address); a change replaces the tasks"},
-			{orchestrator.LabelProxyProtocol, "v2", "tells tasks their [clients' addresses](../guides/ports.md#client-addresses); a change replaces the tasks"},
-			{swarmspec.LabelCanaries, "1", "how many [canaries](canaries.md) an update starts beside the old tasks before it waits for your promotion. The value can also be `all`; unset: none"},
+			{swarmspec.LabelProxyProtocol, "v2", "tells tasks their [clients' addresses](../guides/ports.md#client-addresses); a change replaces the tasks"},
+			{traits.LabelCanaries, "1", "how many [canaries](canaries.md) an update starts beside the old tasks before it waits for your promotion. The value can also be `all`; unset: none"},
 			{swarmspec.LabelCanaryTraffic, "none", "canaries get [no traffic](canaries.md#blue-green) until they are promoted; unset: `share`"},
 			{swarmspec.LabelPromoteAfter, "10m", "[promotes](canaries.md#automatic-promotion) canaries that have passed every probe for this time; unset: you promote them yourself"},
-			{orchestrator.LabelAfter, "db,cache", "the service [starts](scheduling.md#start-order) only when these services are healthy. Its updates wait for the [jobs](jobs.md#migrations) among them"},
-			{orchestrator.LabelSchedule, "0 3 * * *", "runs a job [on a schedule](jobs.md#cron-jobs)"},
-			{orchestrator.LabelMissed, "skip", "leaves out scheduled runs that could not begin within a minute; unset: `run`"},
+			{depends.LabelAfter, "db,cache", "the service [starts](scheduling.md#start-order) only when these services are healthy. Its updates wait for the [jobs](jobs.md#migrations) among them"},
+			{jobrun.LabelSchedule, "0 3 * * *", "runs a job [on a schedule](jobs.md#cron-jobs)"},
+			{jobrun.LabelMissed, "skip", "leaves out scheduled runs that could not begin within a minute; unset: `run`"},
 			{jobrun.LabelTimeout, "30m", "[stops a run](jobs.md#what-ends-a-run) of a job after this time; unset: no limit"},
 			{orchestrator.LabelOverdue, "6h", "a job that runs for longer is [a problem](health/status.md#deadlines), but is not stopped; unset: `1h`"},
 			{taskopts.LabelIgnored, "mac_address", "a deploy sets it, to list the [keys without effect](compose-keys.md#keys-without-effect)"},
 			{replica.Label, "c47a09e1b2d3", "`satl compose` sets it, to identify a replica and its [anonymous volumes](compose.md#anonymous-volumes)"},
 			{volumeapi.LabelShared, "true", "replicas run on one node and share their volumes; `satl compose` [sets it](compose-keys.md#keys-with-a-difference)"},
-			{swarmspec.LabelBindPlacement, "any", "lets tasks leave the node that has their [bind-mounted directories](volumes.md#bind-mounts)"},
+			{traits.LabelBindPlacement, "any", "lets tasks leave the node that has their [bind-mounted directories](volumes.md#bind-mounts)"},
 			{orchestrator.LabelRebalance, "true", "[moves tasks](scheduling.md#moving-tasks-back-to-a-node) to nodes that have fewer of the service's tasks"},
 		},
 		"nodes": {

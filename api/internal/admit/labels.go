@@ -22,6 +22,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/host/platform"
 	"satld/internal/model/crontab"
+	"satld/internal/model/depends"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
@@ -67,16 +68,16 @@ var serviceLabels = map[string]func(value string) string{
 	healthcheck.LabelDrain:              checkDrain,
 	healthcheck.LabelReplaceParallelism: checkParallelism,
 	healthcheck.LabelRequires:           checkedTogether,
-	orchestrator.LabelProxyProtocol:     checkProxyProtocol,
+	swarmspec.LabelProxyProtocol:        checkProxyProtocol,
 	portaddr.Label:                      checkedTogether,
-	orchestrator.LabelSchedule:          checkSchedule,
-	orchestrator.LabelMissed:            checkMissed,
+	jobrun.LabelSchedule:                checkSchedule,
+	jobrun.LabelMissed:                  checkMissed,
 	orchestrator.LabelOverdue:           checkTimeLimit,
 	jobrun.LabelTimeout:                 checkTimeLimit,
-	orchestrator.LabelAfter:             checkAfter,
+	depends.LabelAfter:                  checkAfter,
 	orchestrator.LabelRebalance:         checkBoolean,
-	swarmspec.LabelBindPlacement:        checkBindPlacement,
-	swarmspec.LabelCanaries:             checkedTogether,
+	traits.LabelBindPlacement:           checkBindPlacement,
+	traits.LabelCanaries:                checkedTogether,
 	swarmspec.LabelCanaryTraffic:        checkedTogether,
 	swarmspec.LabelPromoteAfter:         checkedTogether,
 	restart.LabelMaxDelay:               checkBackoff,
@@ -256,7 +257,7 @@ func isContainerLabel(name string) bool {
 }
 
 func checkSchedule(value string) string {
-	if _, err := orchestrator.ParseSchedule(value); err != nil {
+	if _, err := crontab.Parse(value); err != nil {
 		return fmt.Sprintf("must be a schedule such as \"0 3 * * *\" or @daily, not %q: %v", value, err)
 	}
 	return ""

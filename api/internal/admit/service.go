@@ -19,11 +19,11 @@ import (
 
 	"satld/cluster/networkops"
 	"satld/healthcheck"
+	"satld/internal/model/depends"
 	"satld/internal/model/guess"
 	"satld/internal/model/portaddr"
 	"satld/internal/util/escape"
 	"satld/internal/util/fault"
-	"satld/orchestrator"
 )
 
 // Service checks a spec, fills in defaults, resolves its networks, and converts it for
@@ -42,7 +42,7 @@ func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current 
 		return nil, Result{}, err
 	}
 	admitted.Warnings = slices.Concat(admitted.Warnings, overruled, ofAddresses)
-	if spec.Labels[orchestrator.LabelAfter] != "" {
+	if spec.Labels[depends.LabelAfter] != "" {
 		if err := admitStartOrder(spec, k.serviceLabelsByName()); err != nil {
 			return nil, Result{}, inStack(spec, err)
 		}

@@ -16,6 +16,7 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
+	"satld/internal/model/depends"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/remedy"
@@ -212,7 +213,7 @@ func admitStartOrder(spec *swarm.ServiceSpec, others map[string]map[string]strin
 		return names
 	})
 	if cycle != nil {
-		return under(keyServiceLabels, fault.Invalid("label %s: services would wait for each other: %s", orchestrator.LabelAfter, strings.Join(cycle, " after ")))
+		return under(keyServiceLabels, fault.Invalid("label %s: services would wait for each other: %s", depends.LabelAfter, strings.Join(cycle, " after ")))
 	}
 	return nil
 }

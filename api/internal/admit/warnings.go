@@ -125,7 +125,7 @@ func proxyProtocolWarning(spec *swarm.ServiceSpec, probe healthcheck.Policy) str
 		}
 	}
 	if !published {
-		return fmt.Sprintf("service %s publishes no TCP port: label %s has no effect", spec.Name, orchestrator.LabelProxyProtocol)
+		return fmt.Sprintf("service %s publishes no TCP port: label %s has no effect", spec.Name, swarmspec.LabelProxyProtocol)
 	}
 	return ""
 }
@@ -141,7 +141,7 @@ func portLabel(s healthcheck.Settings) string {
 // expectsHeader reports whether connections to the service's TCP ports begin with a PROXY
 // protocol header.
 func expectsHeader(spec *swarm.ServiceSpec) bool {
-	return spec.Labels[orchestrator.LabelProxyProtocol] != ""
+	return spec.Labels[swarmspec.LabelProxyProtocol] != ""
 }
 
 // monitorWarning warns if a rollout stops monitoring a new task before the task can

@@ -17,7 +17,7 @@ import (
 	"satld/cluster/storeevents"
 	"satld/executor"
 	"satld/healthcheck"
-	"satld/orchestrator"
+	"satld/internal/model/restart"
 	"satld/test/testutil"
 )
 
@@ -30,12 +30,12 @@ func TestFlapping(t *testing.T) {
 	watcher := &storeevents.Watcher{Cluster: f.cluster, Events: f.events, Log: slog.New(slog.NewTextHandler(&logged, nil))}
 	now := time.Now()
 	said := make(storeevents.WarnedAt)
-	// restart makes the task of slot 1 fail and replaces it, for the nth time.
-	restart := func(service string, n int) {
+	// replace makes the task of slot 1 fail and replaces it, for the nth time.
+	replace := func(service string, n int) {
 		t.Helper()
 		next := &api.Task{ID: fmt.Sprintf("%s-%d", service[:6], n), ServiceID: service, Slot: 1, NodeID: fakeNodeID, DesiredState: api.TaskStateRunning,
 			Status:      api.TaskStatus{State: api.TaskStateRunning},
-			Annotations: api.Annotations{Labels: map[string]string{orchestrator.LabelCount: fmt.Sprint(n)}}}
+			Annotations: api.Annotations{Labels: map[string]string{restart.LabelCount: fmt.Sprint(n)}}}
 		f.cluster.update(t, func(tx store.Tx) error {
 			svc := store.GetService(tx, service)
 			next.Spec, next.SpecVersion, next.ServiceAnnotations = svc.Spec.Task, svc.SpecVersion, svc.Spec.Annotations
@@ -73,12 +73,12 @@ func TestFlapping(t *testing.T) {
 
 	web, _ := f.create(t, `{"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"bb:1","Healthcheck":{"Test":["CMD","x"]}},"RestartPolicy":{"Condition":"any","MaxAttempts":4}}}`)
 	f.runTasks(t, web, 1)
-	restart(web, 1)
+	replace(web, 1)
 	if got := warnings(web); len(got) != 0 {
 		t.Errorf("after one of four: %q", got)
 	}
-	restart(web, 2)
-	restart(web, 3)
+	replace(web, 2)
+	replace(web, 3)
 	got := warnings(web)
 	if len(got) != 2 || !strings.HasPrefix(got[0], "2 of 4 restart attempts used, 2 left") || !strings.HasPrefix(got[1], "3 of 4 restart attempts used, 1 left: at this pace used up in 1m0s") {
 		t.Errorf("warning events: got %q", got)
@@ -100,21 +100,21 @@ func TestFlapping(t *testing.T) {
 	loop, _ := f.create(t, `{"Name":"loop","TaskTemplate":{"ContainerSpec":{"Image":"bb:1"}}}`)
 	f.runTasks(t, loop, 1)
 	for n := 1; n <= 8; n++ {
-		restart(loop, n)
+		replace(loop, n)
 	}
 	if got := warnings(loop); len(got) != 1 || !strings.Contains(got[0], "is restarted without a limit") {
 		t.Errorf("warning events: got %q", got)
 	}
 	now = now.Add(storeevents.WarningInterval)
 	for n := 9; n <= 11; n++ {
-		restart(loop, n)
+		replace(loop, n)
 	}
 	if got := warnings(loop); len(got) != 2 {
 		t.Errorf("warning events: got %q", got)
 	}
 	// No warning for a task that replaces no failed one, nor for a removed service.
 	watcher.WarnOfFlapping(&api.Task{ServiceID: loop, Slot: 1}, said, now)
-	watcher.WarnOfFlapping(&api.Task{ServiceID: "gone", Slot: 1, Annotations: api.Annotations{Labels: map[string]string{orchestrator.LabelCount: "9"}}}, said, now)
+	watcher.WarnOfFlapping(&api.Task{ServiceID: "gone", Slot: 1, Annotations: api.Annotations{Labels: map[string]string{restart.LabelCount: "9"}}}, said, now)
 	if got := warnings(loop); len(got) != 2 {
 		t.Errorf("warning events: got %q", got)
 	}

@@ -21,14 +21,15 @@ import (
 
 	engine "satld/api"
 	"satld/build"
+	"satld/build/request"
 	"satld/image"
 )
 
 func TestBuildOptions(t *testing.T) {
 	builder := &fakeBuilder{}
 	f := newFixture(t, func(c *engine.Config) { c.Builder = builder })
-	options := func(query string) (got build.Options, err error) {
-		builder.build = func(o build.Options, _ io.Writer) (string, error) {
+	options := func(query string) (got request.Options, err error) {
+		builder.build = func(o request.Options, _ io.Writer) (string, error) {
 			got = o
 			return "sha256:1", nil
 		}
@@ -84,7 +85,7 @@ func TestBuildOutput(t *testing.T) {
 		{"q=1", failed, []string{step, failure}},
 	} {
 		f := newFixture(t, func(cfg *engine.Config) {
-			cfg.Builder = &fakeBuilder{build: func(_ build.Options, out io.Writer) (string, error) {
+			cfg.Builder = &fakeBuilder{build: func(_ request.Options, out io.Writer) (string, error) {
 				fmt.Fprint(out, "#1 FROM x\n")
 				return "sha256:1", c.err
 			}}

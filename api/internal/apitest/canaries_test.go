@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/condition"
+	"satld/internal/model/taskstate"
 	"satld/swarmspec"
 )
 
@@ -54,7 +55,7 @@ func TestCanariesAreShown(t *testing.T) {
 	} {
 		f.cluster.update(t, func(tx store.Tx) error {
 			task := store.GetTask(tx, web[:20]+"1")
-			task.Annotations.Labels, task.Status.Err = map[string]string{swarmspec.LabelCanary: string(c.kind)}, c.err
+			task.Annotations.Labels, task.Status.Err = map[string]string{taskstate.LabelCanary: string(c.kind)}, c.err
 			return store.UpdateTask(tx, task)
 		})
 		state := func(filters string) swarm.TaskState {

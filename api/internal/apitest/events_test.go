@@ -23,7 +23,7 @@ import (
 	"satld/cluster/networkops"
 	"satld/cluster/storeevents"
 	satlevents "satld/internal/model/events"
-	"satld/orchestrator"
+	"satld/internal/model/taskstate"
 )
 
 func TestEventMatches(t *testing.T) {
@@ -158,7 +158,7 @@ func TestStoreEvent(t *testing.T) {
 	task := func(slot uint64, spent string) *api.Task {
 		t := &api.Task{ID: "t1", ServiceID: "s1", Slot: slot, NodeID: "n1", ServiceAnnotations: api.Annotations{Name: "web"}, Status: api.TaskStatus{Err: "exit 1"}}
 		if spent != "" {
-			t.Annotations.Labels = map[string]string{orchestrator.LabelExhausted: spent}
+			t.Annotations.Labels = map[string]string{taskstate.LabelExhausted: spent}
 		}
 		return t
 	}

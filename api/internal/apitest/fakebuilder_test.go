@@ -15,19 +15,20 @@ import (
 
 	engine "satld/api"
 	"satld/build"
+	"satld/build/request"
 )
 
 type fakeBuilder struct {
 	cache  []*client.UsageInfo
 	pruned build.Prune
-	build  func(o build.Options, out io.Writer) (string, error) // nil builds an image without output
+	build  func(o request.Options, out io.Writer) (string, error) // nil builds an image without output
 }
 
 func (*fakeBuilder) Ready() error                                          { return nil }
 func (*fakeBuilder) ServeGRPC(conn net.Conn)                               { conn.Close() }
 func (*fakeBuilder) ServeSession(http.ResponseWriter, *http.Request) error { return nil }
 
-func (b *fakeBuilder) Build(_ context.Context, _ io.ReadCloser, o build.Options, out io.Writer) (string, error) {
+func (b *fakeBuilder) Build(_ context.Context, _ io.ReadCloser, o request.Options, out io.Writer) (string, error) {
 	if b.build != nil {
 		return b.build(o, out)
 	}
@@ -35,7 +36,7 @@ func (b *fakeBuilder) Build(_ context.Context, _ io.ReadCloser, o build.Options,
 }
 
 // BuildInSession returns the archive as the ID.
-func (*fakeBuilder) BuildInSession(_ context.Context, _ string, archive io.ReadCloser, _ build.Options, _ []build.Output, _ func([]byte) error) (string, error) {
+func (*fakeBuilder) BuildInSession(_ context.Context, _ string, archive io.ReadCloser, _ request.Options, _ []build.Output, _ func([]byte) error) (string, error) {
 	id, err := io.ReadAll(archive)
 	return string(id), err
 }

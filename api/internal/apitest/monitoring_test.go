@@ -23,7 +23,7 @@ import (
 	"satld/api/satl"
 	"satld/executor"
 	"satld/healthcheck"
-	"satld/orchestrator"
+	"satld/internal/model/taskstate"
 )
 
 const monitoredSpec = `{"Name":"web","Mode":{"Replicated":{"Replicas":2}},"TaskTemplate":{"ContainerSpec":{"Image":"web:1"},"RestartPolicy":{"MaxAttempts":3}}}`
@@ -86,7 +86,7 @@ func TestServiceMetrics(t *testing.T) {
 		failed.Status.Timestamp = gogotypes.TimestampNow()
 		next := failed.Copy()
 		next.ID, next.Meta = "next", api.Meta{} // so that it is the newer one
-		next.Annotations.Labels = map[string]string{orchestrator.LabelFailing: time.Now().Add(-time.Hour).Format(time.RFC3339)}
+		next.Annotations.Labels = map[string]string{taskstate.LabelFailing: time.Now().Add(-time.Hour).Format(time.RFC3339)}
 		failed.DesiredState, failed.Status.State, failed.Status.Message = api.TaskStateShutdown, api.TaskStateFailed, "started"
 		failed.Status.Err = "task: non-zero exit (3)"
 		failed.Status.RuntimeStatus = &api.TaskStatus_Container{Container: &api.ContainerStatus{ExitCode: 3}}

@@ -41,7 +41,7 @@ func TestWaitingTask(t *testing.T) {
 			task := store.GetTask(tx, id)
 			task.DesiredState = api.TaskStateReady
 			task.Status = api.TaskStatus{State: c.state, Err: c.err, Message: "prepared"}
-			task.Annotations.Labels = map[string]string{orchestrator.LabelDue: time.Now().Add(c.due).Format(time.RFC3339Nano)}
+			task.Annotations.Labels = map[string]string{taskstate.LabelDue: time.Now().Add(c.due).Format(time.RFC3339Nano)}
 			return store.UpdateTask(tx, task)
 		})
 		shown := into[swarm.Task](t, f.must(t, 200, "GET", "/tasks/"+id, ""))

@@ -12,7 +12,8 @@ import (
 
 	"satld/api/internal/services"
 	"satld/api/satl"
-	"satld/orchestrator"
+	"satld/internal/model/restart"
+	"satld/internal/model/taskstate"
 )
 
 func TestBudgetText(t *testing.T) {
@@ -59,7 +60,7 @@ func TestServiceDetails(t *testing.T) {
 	f.cluster.update(t, func(tx store.Tx) error {
 		task := store.GetTask(tx, web[:20]+"2")
 		task.Status.State = api.TaskStateFailed
-		task.Annotations.Labels = map[string]string{orchestrator.LabelCount: "3", orchestrator.LabelExhausted: "3 attempts in 1m"}
+		task.Annotations.Labels = map[string]string{restart.LabelCount: "3", taskstate.LabelExhausted: "3 attempts in 1m"}
 		return store.UpdateTask(tx, task)
 	})
 	if b := get().Budget; !b.Exhausted || b.Text != "restart budget exhausted (3/3 in 1m0s): slot 2" || b.Slots[0].Exhausted || !b.Slots[1].Exhausted {

@@ -21,7 +21,7 @@ import (
 	"satld/api/satl"
 	"satld/cluster"
 	"satld/executor"
-	"satld/orchestrator"
+	"satld/internal/model/taskstate"
 	"satld/volume"
 )
 
@@ -65,7 +65,7 @@ func TestVolumesOfCluster(t *testing.T) {
 	manager.cluster.update(t, func(tx store.Tx) error {
 		return store.CreateTask(tx, &api.Task{
 			ID: "t1", Slot: 1, ServiceAnnotations: api.Annotations{Name: "db"}, Status: api.TaskStatus{State: api.TaskStateNew, Err: "its node is down"},
-			Annotations: api.Annotations{Labels: map[string]string{orchestrator.LabelVolume: "three", orchestrator.LabelVolumeNode: "n3"}},
+			Annotations: api.Annotations{Labels: map[string]string{taskstate.LabelVolume: "three", taskstate.LabelVolumeNode: "n3"}},
 		})
 	})
 	list := func(f *fixture) (text string) {

@@ -29,6 +29,7 @@ import (
 	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
 	"satld/build"
+	"satld/build/request"
 	"satld/cluster/networkops"
 	"satld/image"
 	"satld/internal/model/credentials"
@@ -43,8 +44,8 @@ type Backend interface {
 	// ServeGRPC serves BuildKit's API on a connection, and returns at once.
 	ServeGRPC(conn net.Conn)
 	ServeSession(w http.ResponseWriter, r *http.Request) error
-	Build(ctx context.Context, archive io.ReadCloser, o build.Options, out io.Writer) (imageID string, err error)
-	BuildInSession(ctx context.Context, session string, archive io.ReadCloser, o build.Options, outputs []build.Output, status func([]byte) error) (imageID string, err error)
+	Build(ctx context.Context, archive io.ReadCloser, o request.Options, out io.Writer) (imageID string, err error)
+	BuildInSession(ctx context.Context, session string, archive io.ReadCloser, o request.Options, outputs []build.Output, status func([]byte) error) (imageID string, err error)
 	Usage(ctx context.Context) ([]*client.UsageInfo, error)
 	Prune(ctx context.Context, p build.Prune) ([]client.UsageInfo, error)
 }
@@ -174,9 +175,9 @@ func (h *Handler) cancel(_ http.ResponseWriter, r *http.Request) error {
 }
 
 // buildOptions reads the query of a build.
-func buildOptions(r *http.Request) (build.Options, error) {
+func buildOptions(r *http.Request) (request.Options, error) {
 	q := r.URL.Query()
-	o := build.Options{
+	o := request.Options{
 		Remote: q.Get("remote"), Dockerfile: q.Get("dockerfile"), Target: q.Get("target"), Platform: q.Get("platform"),
 		NoCache: httpx.QueryBool(r, "nocache"), Pull: httpx.QueryBool(r, "pull"), Auth: buildAuth(r.Header.Get("X-Registry-Config")),
 		Network: q.Get("networkmode"), ExtraHosts: q["extrahosts"], CgroupParent: q.Get("cgroupparent"),
@@ -237,7 +238,7 @@ func queryJSON(q url.Values, param string, into any) error {
 }
 
 // buildLimits reads the limits for the steps of a build.
-func buildLimits(q url.Values, o *build.Options) error {
+func buildLimits(q url.Values, o *request.Options) error {
 	var shares, quota, period int64
 	for param, into := range map[string]*int64{
 		"shmsize": &o.ShmSize, "memory": &o.Limits.MemoryBytes, "memswap": &o.Limits.MemorySwap,

@@ -13,6 +13,7 @@ import (
 
 	"satld/api/internal/httpx"
 	"satld/build"
+	"satld/build/request"
 	"satld/internal/util/fault"
 )
 
@@ -27,7 +28,7 @@ const (
 const uploadTimeout = 30 * time.Second
 
 // buildInSession serves the BuildKit client in docker 18.09 to 20.10.
-func (h *Handler) buildInSession(ctx context.Context, out *httpx.Progress, r *http.Request, o build.Options) error {
+func (h *Handler) buildInSession(ctx context.Context, out *httpx.Progress, r *http.Request, o request.Options) error {
 	q := r.URL.Query()
 	var outputs []build.Output
 	if err := queryJSON(q, "outputs", &outputs); err != nil {

@@ -15,13 +15,12 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
-	"satld/orchestrator"
 )
 
 // awaits adds a first task that has waited for ten minutes.
 func (w *world) awaits(name string) {
 	t := w.task(api.TaskStateReady, 600, 600)
-	t.DesiredState, t.Annotations.Labels[orchestrator.LabelAwaits] = api.TaskStateReady, name
+	t.DesiredState, t.Annotations.Labels[taskstate.LabelAwaits] = api.TaskStateReady, name
 }
 
 func (w *world) startLimit(limit time.Duration) {
@@ -131,7 +130,7 @@ func TestStoppedDependency(t *testing.T) {
 func TestExcusedFailureIsNoAlarm(t *testing.T) {
 	w := newWorld()
 	old, next := w.failed(crashed, 3)
-	delete(next.Annotations.Labels, orchestrator.LabelFailing)
+	delete(next.Annotations.Labels, taskstate.LabelFailing)
 	taskstate.Update(old, func(s *taskstate.State) { s.Restart.ExcusedBy = "migrate" })
 	d := Of(w.Input)
 	if d.State != satl.Updating || !strings.Contains(d.Summary, "not counted, because migrate was still starting or migrating") {
@@ -143,7 +142,7 @@ func TestEndedExcuseIsNoCause(t *testing.T) {
 	for upFor, blamed := range map[int]bool{1: true, 20: true, 80: false} {
 		w := newWorld()
 		old, next := w.failed(crashed, 3)
-		delete(next.Annotations.Labels, orchestrator.LabelFailing)
+		delete(next.Annotations.Labels, taskstate.LabelFailing)
 		taskstate.Update(old, func(s *taskstate.State) { s.Restart.ExcusedBy = "db" })
 		w.Selected, w.upSince = true, map[string]time.Time{"db": ago(upFor)}
 		d := Of(w.Input)

@@ -16,7 +16,7 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/orchestrator"
+	"satld/internal/model/taskstate"
 	"satld/swarmspec"
 )
 
@@ -69,8 +69,8 @@ func (w *world) failed(err string, exitCode int32) (old, next *api.Task) {
 	old.DesiredState, old.Status.Err = api.TaskStateShutdown, err
 	old.Status.RuntimeStatus = &api.TaskStatus_Container{Container: &api.ContainerStatus{ExitCode: exitCode}}
 	next.DesiredState = api.TaskStateReady
-	next.Annotations.Labels[orchestrator.LabelFailing] = ago(3600).Format(time.RFC3339)
-	next.Annotations.Labels[orchestrator.LabelDue] = ago(-2).Format(time.RFC3339)
+	next.Annotations.Labels[taskstate.LabelFailing] = ago(3600).Format(time.RFC3339)
+	next.Annotations.Labels[taskstate.LabelDue] = ago(-2).Format(time.RFC3339)
 	return old, next
 }
 
@@ -215,7 +215,7 @@ func TestOf(t *testing.T) {
 		"recovered from a single crash": {
 			func(w *world) {
 				old, next := w.failed(crashed, 3)
-				old.Status.Message, next.Annotations.Labels[orchestrator.LabelFailing] = "started", ago(3).Format(time.RFC3339)
+				old.Status.Message, next.Annotations.Labels[taskstate.LabelFailing] = "started", ago(3).Format(time.RFC3339)
 				run(next)
 			},
 			satl.Healthy, 2, "all tasks serve", "",
@@ -244,14 +244,14 @@ func TestOf(t *testing.T) {
 			func(w *world) {
 				w.Service.Spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnFailure}
 				t := w.task(api.TaskStateCompleted, 20, 10)
-				t.DesiredState, t.Annotations.Labels[orchestrator.LabelEnd] = api.TaskStateShutdown, "complete"
+				t.DesiredState, t.Annotations.Labels[taskstate.LabelEnd] = api.TaskStateShutdown, "complete"
 			},
 			satl.Healthy, 10, "completed", "",
 		},
 		"budget exhausted": {
 			func(w *world) {
 				old, _ := w.failed(crashed, 3)
-				w.Tasks, old.Annotations.Labels[orchestrator.LabelExhausted] = w.Tasks[:1], "2 attempts"
+				w.Tasks, old.Annotations.Labels[taskstate.LabelExhausted] = w.Tasks[:1], "2 attempts"
 			},
 			satl.Down, 20, "crashes with exit code 3", "budget is exhausted (2 attempts)",
 		},
@@ -303,7 +303,7 @@ func TestOf(t *testing.T) {
 		"waits for another service": {
 			func(w *world) {
 				t := w.task(api.TaskStateReady, 30, 29)
-				t.DesiredState, t.Annotations.Labels[orchestrator.LabelAwaits] = api.TaskStateReady, "db"
+				t.DesiredState, t.Annotations.Labels[taskstate.LabelAwaits] = api.TaskStateReady, "db"
 			},
 			satl.Down, 30, "waits until healthy: db", "",
 		},
@@ -454,7 +454,7 @@ func TestSecondCause(t *testing.T) {
 		w.Service.Spec.GetReplicated().Replicas = 2
 		w.failed(crashed, 3)
 		old, next := w.failed(crashed, code)
-		old.Slot, next.Slot, next.Annotations.Labels[orchestrator.LabelFailing] = 2, 2, ago(30).Format(time.RFC3339)
+		old.Slot, next.Slot, next.Annotations.Labels[taskstate.LabelFailing] = 2, 2, ago(30).Format(time.RFC3339)
 		var got string
 		if d := Of(w.Input); d.Also != nil {
 			got = d.Notes[0].Text

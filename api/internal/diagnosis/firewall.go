@@ -23,7 +23,6 @@ import (
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/network"
-	"satld/orchestrator"
 	"satld/swarmspec"
 )
 
@@ -107,7 +106,7 @@ func (in Input) droppedPort(drop hostdrops.Drop) string {
 	}
 	for _, p := range in.Service.Endpoint.Ports {
 		// With the PROXY protocol, the host accepts the connection, and opens another one itself.
-		proxied := p.Protocol == api.ProtocolTCP && in.Service.Spec.Annotations.Labels[orchestrator.LabelProxyProtocol] != ""
+		proxied := p.Protocol == api.ProtocolTCP && in.Service.Spec.Annotations.Labels[swarmspec.LabelProxyProtocol] != ""
 		public := slices.ContainsFunc(portaddr.Addrs(p.Name), func(a netip.Addr) bool { return !a.IsLoopback() && !a.Is6() })
 		if public && !proxied {
 			return fmt.Sprintf("the connections of other hosts to port %d/%s", p.PublishedPort, objects.Lower(p.Protocol))

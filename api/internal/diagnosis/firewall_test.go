@@ -13,7 +13,7 @@ import (
 
 	"satld/cluster/networkops"
 	"satld/internal/model/hostdrops"
-	"satld/orchestrator"
+	"satld/swarmspec"
 )
 
 func TestDroppedTraffic(t *testing.T) {
@@ -37,7 +37,7 @@ func TestDroppedTraffic(t *testing.T) {
 		"the same with br_netfilter":        {"n1", hostdrops.Drop{Direct: true}, local(byAddress), others},
 		"reached at its virtual IP":         {"n1", ufw, local(byVirtualIP), others},
 		"the PROXY protocol": {"n1", ufw, func(w *world) {
-			w.Service.Spec.Annotations.Labels = map[string]string{orchestrator.LabelProxyProtocol: "v2"}
+			w.Service.Spec.Annotations.Labels = map[string]string{swarmspec.LabelProxyProtocol: "v2"}
 		}, healthy},
 		"in the host's network": {"n1", ufw, func(w *world) {
 			w.Service.Spec.Task.Networks = []*api.NetworkAttachmentConfig{{Target: networkops.HostID}}

@@ -11,6 +11,7 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
+	"satld/internal/model/depends"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
@@ -23,7 +24,7 @@ import (
 // awaitedJobs reads the jobs that the service's update or its first tasks wait for.
 func (in Input) awaitedJobs(tx store.ReadTx) map[string]*Input {
 	labels := in.Service.Spec.Annotations.Labels
-	if labels[orchestrator.LabelAfter] == "" {
+	if labels[depends.LabelAfter] == "" {
 		return nil
 	}
 	awaited := []string{rolloutstate.Of(in.Service.UpdateStatus).Job}

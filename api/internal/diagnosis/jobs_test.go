@@ -40,7 +40,7 @@ func TestJobIsTheCause(t *testing.T) {
 		"retrying": {update(api.UpdateStatus_UPDATING, "update waits for job "), satl.Updating, satl.Waiting, "update waits for job migrate: why; " + cause},
 		"first tasks": {func(w *world) {
 			first := w.task(api.TaskStateReady, 20, 19)
-			first.DesiredState, first.Annotations.Labels[orchestrator.LabelAwaits] = api.TaskStateReady, "db, migrate"
+			first.DesiredState, first.Annotations.Labels[taskstate.LabelAwaits] = api.TaskStateReady, "db, migrate"
 		}, satl.Down, satl.Waiting, "waits until complete: " + cause},
 	} {
 		w := newWorld()

@@ -13,7 +13,7 @@ import (
 	"satld/api/internal/served"
 	"satld/api/satl"
 	"satld/internal/model/condition"
-	"satld/orchestrator"
+	"satld/internal/model/taskstate"
 	"satld/swarmspec"
 )
 
@@ -110,7 +110,7 @@ func TestOutageOfTaskThatNoPassSawServe(t *testing.T) {
 		w := patientWorld(0)
 		w.Served = served.Record{}
 		old, next := w.servedTask(api.TaskStateShutdown, 6, 3), w.task(api.TaskStateStarting, 5, 2)
-		old.Annotations.Labels[orchestrator.LabelStopped] = ago(4).Format(time.RFC3339)
+		old.Annotations.Labels[taskstate.LabelStopped] = ago(4).Format(time.RFC3339)
 		c.arrange(old, next)
 		if d := Of(w.Input); d.OutageSince.Equal(ago(4)) != c.outage || d.OutageSince.IsZero() == c.outage {
 			t.Errorf("%s: outage since %v", name, d.OutageSince)
@@ -134,7 +134,7 @@ func TestStartOfOutage(t *testing.T) {
 	}{
 		"the order to stop, before it is recorded": {func(w *world) {
 			w.Served.Lost = time.Time{}
-			w.servedTask(api.TaskStateShutdown, 9000, 1).Annotations.Labels[orchestrator.LabelStopped] = ago(4).Format(time.RFC3339)
+			w.servedTask(api.TaskStateShutdown, 9000, 1).Annotations.Labels[taskstate.LabelStopped] = ago(4).Format(time.RFC3339)
 		}, 4},
 		"not the end of an older task":    {func(w *world) { w.Served.Lost = time.Time{}; w.servedTask(api.TaskStateShutdown, 9000, 5000) }, 0},
 		"the successor of a deleted task": {func(w *world) { w.Served.Lost = time.Time{} }, 1},

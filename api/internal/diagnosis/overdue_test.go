@@ -10,7 +10,7 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
-	"satld/orchestrator"
+	"satld/internal/model/taskstate"
 )
 
 // The last failure is the task that missed the rollout's deadline, and not an earlier crash.
@@ -33,7 +33,7 @@ func TestRolledBackAtDeadline(t *testing.T) {
 		w.task(api.TaskStateRunning, 6000, 6000)
 		late := w.task(c.state, 400, 9)
 		late.Meta.UpdatedAt, late.DesiredState = stamp(9), api.TaskStateShutdown
-		late.Annotations.Labels[orchestrator.LabelReason] = "still starting after 6m25s"
+		late.Annotations.Labels[taskstate.LabelReason] = "still starting after 6m25s"
 		if c.record {
 			w.Records = []Record{{TaskID: late.ID, At: ago(10), Report: executor.Report{Gate: &healthcheck.Evidence{
 				Readiness: true, ProbeSequence: []healthcheck.Run{{Result: "503", Count: 90}}, Last: &probe.Answer{Status: 503},

@@ -16,6 +16,7 @@ import (
 	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/internal/model/condition"
+	"satld/internal/model/depends"
 	"satld/internal/model/reason"
 	"satld/internal/model/remedy"
 	"satld/internal/model/taskstate"
@@ -203,12 +204,12 @@ func (in Input) waiting(t *api.Task) *satl.Problem {
 	if !slices.ContainsFunc(awaited, func(name string) bool { return in.Jobs[name] == nil }) {
 		return &satl.Problem{
 			Kind: satl.Waiting, Cause: "waits until complete: " + fault.Line(strings.Join(awaited, ", ")),
-			Advice: "It starts once these jobs have completed (label " + orchestrator.LabelAfter + "). See their logs.",
+			Advice: "It starts once these jobs have completed (label " + depends.LabelAfter + "). See their logs.",
 		}
 	}
 	return &satl.Problem{
 		Kind: satl.Waiting, Cause: "waits until healthy: " + fault.Line(strings.Join(awaited, ", ")),
-		Advice: "It starts once a task of each of them serves (label " + orchestrator.LabelAfter + "). See their status.",
+		Advice: "It starts once a task of each of them serves (label " + depends.LabelAfter + "). See their status.",
 	}
 }
 

@@ -142,7 +142,7 @@ func (in Input) takenPorts() (all []takenPort) {
 			if hosts := in.hostsWithProcessOn(p, port.Key()); hosts != nil {
 				all = append(all, takenPort{
 					text:   fmt.Sprintf("a process of the host has port %s on node %s", port.Key(), strings.Join(hosts, ", ")),
-					blocks: p.Protocol == api.ProtocolTCP && in.Service.Spec.Annotations.Labels[orchestrator.LabelProxyProtocol] != "",
+					blocks: p.Protocol == api.ProtocolTCP && in.Service.Spec.Annotations.Labels[swarmspec.LabelProxyProtocol] != "",
 				})
 			}
 		}

@@ -14,7 +14,7 @@ import (
 	"satld/internal/model/facts"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/portclaims"
-	"satld/orchestrator"
+	"satld/swarmspec"
 )
 
 func TestPublishedPorts(t *testing.T) {
@@ -43,7 +43,7 @@ func TestPublishedPorts(t *testing.T) {
 		}},
 		{"degraded: a process of the host has port 8080/tcp on node n2, and gets the service's clients there", func(w *world, _ *api.Task) {
 			taken(w)
-			w.Service.Spec.Annotations.Labels = map[string]string{orchestrator.LabelProxyProtocol: "v2"}
+			w.Service.Spec.Annotations.Labels = map[string]string{swarmspec.LabelProxyProtocol: "v2"}
 		}},
 		{"healthy: all tasks serve; a process of the host has port 192.0.2.1:8080/tcp on node n2, and answers there whenever no task serves", func(w *world, _ *api.Task) {
 			w.Nodes["n2"].Description.Engine = &api.EngineDescription{Labels: map[string]string{platform.TakenPortsLabel: "192.0.2.1:8080/tcp 192.0.2.3:8080/tcp"}}

@@ -13,7 +13,8 @@ import (
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
 	"satld/internal/model/condition"
-	"satld/orchestrator"
+	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
 	"satld/swarmspec"
 )
 
@@ -21,11 +22,11 @@ import (
 func (w *world) canary(traffic swarmspec.CanaryTraffic) *api.Task {
 	w.task(api.TaskStateRunning, 8000, 7000)
 	svc := w.Service
-	svc.Spec.Annotations.Labels = map[string]string{swarmspec.LabelCanaries: "1", swarmspec.LabelCanaryTraffic: string(traffic)}
+	svc.Spec.Annotations.Labels = map[string]string{traits.LabelCanaries: "1", swarmspec.LabelCanaryTraffic: string(traffic)}
 	svc.Spec.Task.GetContainer().Image, svc.SpecVersion = "web:2", &api.Version{Index: 9}
 	svc.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_PAUSED, StartedAt: stamp(310), Message: "canaries await promotion: "}
 	t := w.task(api.TaskStateRunning, 310, 300)
-	t.SpecVersion, t.Annotations.Labels[swarmspec.LabelCanary] = svc.SpecVersion, string(traffic)
+	t.SpecVersion, t.Annotations.Labels[taskstate.LabelCanary] = svc.SpecVersion, string(traffic)
 	if traffic == swarmspec.CanaryStandby {
 		t.Status.Err = condition.TextStandby
 	}
@@ -68,7 +69,7 @@ func TestCanariesReadinessAndRequiredServices(t *testing.T) {
 			t := w.canary(swarmspec.CanaryShares)
 			t.DesiredState, t.Status.State, t.Status.Err = api.TaskStateShutdown, api.TaskStateFailed, crashed
 			t.Status.RuntimeStatus = &api.TaskStatus_Container{Container: &api.ContainerStatus{ExitCode: 3}}
-			t.Annotations.Labels[orchestrator.LabelEnd], w.Service.UpdateStatus.Message = "failed", "update paused"
+			t.Annotations.Labels[taskstate.LabelEnd], w.Service.UpdateStatus.Message = "failed", "update paused"
 		},
 		"down 0/1 readiness: not ready: its readiness probe gets HTTP 503": func(w *world) { unready(w, unavailable) },
 		"down 0/1 readiness: not ready: nothing listens on 9090":           func(w *world) { unready(w, refused()) },

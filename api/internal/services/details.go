@@ -15,6 +15,7 @@ import (
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/cluster/objects"
+	"satld/internal/model/restart"
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
@@ -61,7 +62,7 @@ func (h *Handler) details(w http.ResponseWriter, r *http.Request) error {
 func budgetOf(v objects.ServiceView, now time.Time) satl.Budget {
 	r := cmp.Or(v.Service.Spec.Task.Restart, defaults.Service.Task.Restart)
 	b := satl.Budget{
-		Condition: conditions[r.Condition], MaxAttempts: r.MaxAttempts, Delay: orchestrator.DefaultDelay,
+		Condition: conditions[r.Condition], MaxAttempts: r.MaxAttempts, Delay: restart.DefaultDelay,
 		Window: swarmspec.Duration(r.Window), Slots: []satl.SlotBudget{},
 	}
 	if r.Delay != nil {

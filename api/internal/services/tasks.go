@@ -22,6 +22,7 @@ import (
 	"satld/cluster/objects"
 	"satld/internal/model/condition"
 	"satld/internal/model/progress"
+	"satld/internal/model/taskstate"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -177,7 +178,7 @@ func (v taskView) render(t *api.Task, now time.Time) (swarm.Task, error) {
 	showConsistency(&out.Spec, &asked.Spec)
 	shown := make(map[string]string, len(out.Labels))
 	for name, value := range out.Labels {
-		if !strings.HasPrefix(name, "satl.") || name == swarmspec.ReadyLabel || name == swarmspec.LabelCanary {
+		if !strings.HasPrefix(name, "satl.") || name == swarmspec.ReadyLabel || name == taskstate.LabelCanary {
 			shown[name] = value
 		}
 	}

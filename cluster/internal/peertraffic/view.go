@@ -11,6 +11,7 @@ import (
 	"satld/cluster/allocator"
 	"satld/cluster/internal/keys"
 	"satld/cluster/peers"
+	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 	"satld/network"
 	"satld/swarmspec"
@@ -203,7 +204,7 @@ func (v *clusterView) setNetwork(id string, n *api.Network) {
 		delete(v.networks, id)
 	}
 	v.claims.touchNetwork(id)
-	if isHost := func(n *api.Network) bool { return n != nil && swarmspec.IsHostNetwork(n) }; isHost(before) != isHost(n) {
+	if isHost := func(n *api.Network) bool { return n != nil && traits.IsHostNetwork(n) }; isHost(before) != isHost(n) {
 		v.setAllServices()
 	}
 }

@@ -36,7 +36,7 @@ func Overdue(labels map[string]string) bool { return labels[labelReason] != "" }
 func (r *Record) SetTaskLabels(labels map[string]string) {
 	r.Replica = replica.In(labels)
 	r.Unready = labels[LabelReady] == "false"
-	r.Canary = swarmspec.CanaryTraffic(labels[swarmspec.LabelCanary])
+	r.Canary = swarmspec.CanaryTraffic(labels[taskstate.LabelCanary])
 	r.InRollout = labels[labelRollout] != "" && labels[labelProven] == ""
 	r.Replaces, r.DataOf = labels[taskstate.LabelReplaces], labels[taskstate.LabelDataOf]
 	r.Restarts = int(restart.TallyOf(labels).Count)

@@ -25,6 +25,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/fixedaddr"
 	"satld/internal/model/taskopts"
+	"satld/internal/model/traits"
 	"satld/jail"
 	"satld/jail/seccomp"
 	"satld/network"
@@ -206,7 +207,7 @@ func setNetworks(r *record.Record, t *api.Task) {
 		if a.Network == nil {
 			continue
 		}
-		if swarmspec.IsHostNetwork(a.Network) {
+		if traits.IsHostNetwork(a.Network) {
 			r.Host = true
 			continue
 		}

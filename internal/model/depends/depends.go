@@ -13,7 +13,8 @@ import (
 
 // Labels of a service. Both have items that are separated by commas.
 const (
-	// LabelAfter has the names of services that must be Healthy.
+	// LabelAfter has the names of services that must be Healthy before its first tasks start. In a stack, names of
+	// its own services need no prefix. Updates wait for the jobs among them.
 	LabelAfter = "satl.start.after"
 	// LabelCompose is Docker Compose's form of depends_on, with items such as db:service_started:false.
 	LabelCompose = "com.docker.compose.depends_on"

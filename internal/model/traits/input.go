@@ -15,11 +15,15 @@ import (
 	"satld/internal/model/replica"
 )
 
-// Labels that Describe reads. Package swarmspec explains them.
+// Labels that Describe reads.
 const (
+	// LabelBindPlacement is the service label that lets tasks leave the directories that they mount. Its only
+	// value is volume.PlaceAnywhere.
 	LabelBindPlacement = "satl.bind.placement"
-	LabelCanaries      = "satl.update.canaries"
-	LabelDirectory     = "satl.bind.data"
+	// LabelCanaries is how many new tasks start beside old ones before the update holds: a number, or "all".
+	LabelCanaries = "satl.update.canaries"
+	// LabelDirectory is the task label that names a directory or file with data that keeps the task on its node.
+	LabelDirectory = "satl.bind.data"
 )
 
 // Spec is what Describe reads of a spec, which clients, the store and nodes each have in another form.

@@ -50,8 +50,7 @@ type Host interface {
 	// ThawSteps returns how to resume a container.
 	ThawSteps(id string) (thaw.Steps, error)
 	JailRemains(ctx context.Context, id string) (bool, error) // see Manager.JailRemains
-	Dying(ctx context.Context) ([]DyingJail, error)
-	RunsLinux(ctx context.Context) error // see Runtime.RunsLinux
+	RunsLinux(ctx context.Context) error                      // see Runtime.RunsLinux
 	Findings() []finding.Finding
 	SecurityOptions() []string
 	// Reconcile removes remains of a crash that belong to no container. It is called once,
@@ -66,13 +65,6 @@ type Host interface {
 type Freezer interface {
 	// Freeze returns when all processes of the container are stopped. After a failure, some may be.
 	Freeze(ctx context.Context, id string) error
-}
-
-// DyingJail is a removed jail that the kernel still keeps, because of an open
-// connection, a process or another reference. It keeps its root in use.
-type DyingJail struct {
-	Name  string
-	Since time.Time // when its removal began
 }
 
 // Prober runs probes in containers: satl-init in the container's namespaces on

@@ -344,23 +344,17 @@ func (h *freebsdHost) JailRemains(ctx context.Context, id string) (bool, error) 
 	return left || err != nil, nil
 }
 
-// Dying implements oci.Host.
-func (h *freebsdHost) Dying(ctx context.Context) ([]oci.DyingJail, error) {
+// hasDying reports whether the kernel still keeps the jail of a deleted container.
+func (h *freebsdHost) hasDying(ctx context.Context) (bool, error) {
 	records, err := h.records.all()
 	if err != nil {
-		return nil, err
+		return false, err
 	}
 	all, err := bsdsys.Host.Jails(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var out []oci.DyingJail
-	for _, j := range all {
-		if r, ok := records[j.Name]; ok && j.Dying {
-			out = append(out, oci.DyingJail{Name: j.Name, Since: r.Deleted})
-		}
-	}
-	return out, nil
+	return slices.ContainsFunc(all, func(j bsdsys.Jail) bool {
+		_, ours := records[j.Name]
+		return ours && j.Dying
+	}), err
 }
 
 // Pids implements oci.Host.

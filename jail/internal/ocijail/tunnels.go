@@ -55,11 +55,11 @@ func (h *freebsdHost) createTunnel(ctx context.Context, jail, name string) error
 		if _, refusal = h.tool(ctx, "ifconfig", "-j", jail, name, "create"); refusal == nil {
 			return nil
 		}
-		dying, err := h.Dying(ctx)
+		dying, err := h.hasDying(ctx)
 		if err != nil {
 			return fmt.Errorf("%w; look for dying jails: %w", refusal, err)
 		}
-		if len(dying) == 0 {
+		if !dying {
 			attempts++
 		}
 		if attempts == attemptsWithoutDying {

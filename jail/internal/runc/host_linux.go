@@ -38,7 +38,6 @@ type linuxHost struct {
 
 func (linuxHost) Created(context.Context, oci.Spec) error           { return nil }
 func (linuxHost) JailRemains(context.Context, string) (bool, error) { return false, nil }
-func (linuxHost) Dying(context.Context) ([]oci.DyingJail, error)    { return nil, nil }
 func (linuxHost) RunsLinux(context.Context) error                   { return nil }
 func (linuxHost) Work(context.Context)                              {}
 func (linuxHost) Close()                                            { RemoveParents(cgroupParent) }

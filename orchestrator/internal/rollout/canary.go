@@ -13,6 +13,7 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
+	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/orchestrator/internal/cause"
@@ -212,7 +213,7 @@ func CanariesOf(v view.View) *CanaryState {
 
 // holding returns the snapshot of a service whose update waits for its canaries, or nil.
 func holding(v view.View, now time.Time) *snapshot.Snapshot {
-	if !specs.Managed(v.Service) || v.Service.Spec.Annotations.Labels[swarmspec.LabelCanaries] == "" {
+	if !specs.Managed(v.Service) || v.Service.Spec.Annotations.Labels[traits.LabelCanaries] == "" {
 		return nil
 	}
 	if s := snapshot.New(v, now); s.Canaries.Holds {

@@ -15,6 +15,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/internal/model/rolloutstate"
+	"satld/internal/model/traits"
 	"satld/swarmspec"
 	"satld/test/jailtest"
 )
@@ -26,7 +27,7 @@ func TestBlueGreen(t *testing.T) {
 	client := newClient(t)
 	spec := webSpec(port)
 	spec.Mode.Replicated.Replicas = new(uint64(1))
-	spec.Labels = map[string]string{swarmspec.LabelCanaries: "all", swarmspec.LabelCanaryTraffic: "none"}
+	spec.Labels = map[string]string{traits.LabelCanaries: "all", swarmspec.LabelCanaryTraffic: "none"}
 	spec.UpdateConfig = &swarm.UpdateConfig{Monitor: time.Second}
 	d.create(spec)
 	var blue []string
