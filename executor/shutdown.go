@@ -16,6 +16,7 @@ import (
 	"satld/executor/internal/stop"
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/taskstate"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
@@ -27,12 +28,6 @@ const (
 	assignmentPoll = 50 * time.Millisecond
 	// electionTime is how long a shutdown waits for a leader.
 	electionTime = 3 * time.Second
-)
-
-// Labels with which Compose describes its containers.
-const (
-	labelComposeProject = "com.docker.compose.project"
-	labelComposeService = "com.docker.compose.service"
 )
 
 var errShuttingDown = fault.Unavailable("this node is shutting down: if its machine stays up, restart satld")
@@ -141,9 +136,9 @@ func (s *supervisor) awaitStart(ctx context.Context, c *Container, limit time.Du
 // member returns a container's part in the order of stops. Each kind of name has a prefix.
 func (d *shutdown) member(r Record) stop.Member {
 	s, labels := d.supervisor, r.Config.Labels
-	project := "compose " + labels[labelComposeProject] + " "
+	project := "compose " + labels[dockerlabel.ComposeProject] + " "
 	m := stop.Member{
-		Names: []string{"container " + r.ID, "service " + strings.ToLower(r.ServiceName), project + labels[labelComposeService]},
+		Names: []string{"container " + r.ID, "service " + strings.ToLower(r.ServiceName), project + labels[dockerlabel.ComposeService]},
 		Grace: r.Grace(),
 	}
 	for _, ref := range r.Needs() {

@@ -11,6 +11,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/model/condition"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/replica"
 	"satld/internal/model/rolloutstate"
@@ -101,7 +102,7 @@ func RemoteBackend(t *api.Task) (b traffic.Backend, ok bool) {
 		KeepConnections: labels[healthcheck.LabelKeepConnections] == "true",
 	}.With(condition.Standing{Traffic: storedTraffic(t)})
 	CanaryOf(t).Mark(&b)
-	b.ComposeName = replica.Task{Stack: labels[LabelStack], Service: b.ServiceName, Key: labels[replica.LabelKey], Slot: t.Slot}.Name()
+	b.ComposeName = replica.Task{Stack: labels[dockerlabel.Stack], Service: b.ServiceName, Key: labels[replica.LabelKey], Slot: t.Slot}.Name()
 	if t.Slot == 0 { // every node gets this, so it has only what is needed
 		b.NodeID = t.NodeID
 	}

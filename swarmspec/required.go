@@ -9,11 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
-	"satld/internal/model/dockerlabel"
 )
-
-// LabelStack is the label that `stack deploy` sets to the stack's name.
-const LabelStack = dockerlabel.Stack
 
 // ServiceList returns the names in lists of services that are separated by commas, without duplicates.
 func ServiceList(lists ...string) (names []string) {

@@ -14,6 +14,7 @@ import (
 
 	"satld/cluster/internal/volumestate"
 	"satld/internal/model/condition"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/replica"
 	"satld/internal/model/traits"
 	"satld/internal/store/records"
@@ -198,7 +199,7 @@ func (v *allocView) readDataUsers(tx store.ReadTx, placements bool) {
 	}
 	for _, s := range v.services {
 		labels := s.Spec.Annotations.Labels
-		mayShare := stacks[labels[swarmspec.LabelStack]] && mayBeTied(&api.Task{Spec: s.Spec.Task}) // see newData
+		mayShare := stacks[labels[dockerlabel.Stack]] && mayBeTied(&api.Task{Spec: s.Spec.Task}) // see newData
 		keeps := len(withUnnamed) > 0 && withUnnamed[replica.OfService(s.ID, labels)]
 		if mayShare || binds && serviceHasBinds(s) || keeps {
 			wanted[s.ID] = true

@@ -19,11 +19,11 @@ import (
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/cluster/objects"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/replica"
 	"satld/internal/model/stacks"
 	"satld/internal/store/limits"
 	"satld/internal/util/fault"
-	"satld/swarmspec"
 )
 
 // longestPath is Linux's PATH_MAX.
@@ -147,8 +147,8 @@ func declaredSpecs(stack string, in satl.DeployStack) (specs []swarm.ServiceSpec
 	}
 	names := slices.Concat(in.Remove, in.Later)
 	for _, s := range in.Services {
-		if s.Spec.Labels[swarmspec.LabelStack] != stack {
-			return nil, fault.Invalid("service %s must have the label %s=%s", s.Spec.Name, swarmspec.LabelStack, stack)
+		if s.Spec.Labels[dockerlabel.Stack] != stack {
+			return nil, fault.Invalid("service %s must have the label %s=%s", s.Spec.Name, dockerlabel.Stack, stack)
 		}
 		specs, names = append(specs, s.Spec), append(names, s.Spec.Name)
 	}
