@@ -3390,7 +3390,7 @@ components:
           additionalProperties: {type: string}
         Finishes:
           type: boolean
-          description: because of Finish: Deploy has a DeployStatus
+          description: 'because of Finish: Deploy has a DeployStatus'
         IDs:
           anyOf: [{type: object, additionalProperties: {type: string}}, {type: "null"}]
           description: of the stack's services, by name

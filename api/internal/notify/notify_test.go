@@ -53,7 +53,6 @@ type rig struct {
 	store     *store.MemoryStore
 	dir, boot string
 	log       bytes.Buffer
-	peers     []api.Peer
 	examiner  *diagnosis.Examiner // if set, it has the status
 
 	leader                 atomic.Value
@@ -70,7 +69,7 @@ func (r *rig) Loaded(context.Context) error { return nil }
 func (r *rig) Store() *store.MemoryStore    { return r.store }
 func (r *rig) NodeID() string               { return "m1" }
 func (r *rig) LeaderID() string             { return r.leader.Load().(string) }
-func (r *rig) Managers() []api.Peer         { return r.peers }
+func (r *rig) Managers() []api.Peer         { return nil }
 func (r *rig) Ended() <-chan struct{}       { return nil }
 
 func (*rig) Active() bool                  { return true }

@@ -21,9 +21,8 @@ import (
 	"github.com/docker/docker/api/types"
 	"github.com/docker/docker/client"
 
-	"satld/internal/util/release"
-
 	"satld/internal/model/oneoff"
+	"satld/internal/util/release"
 )
 
 // ownAPI is the prefix of the paths that Docker does not have.
