@@ -38,10 +38,32 @@ type fakeExecutor struct {
 	mu    sync.Mutex
 	calls map[string]int // operation -> count
 	stops map[string]chan struct{}
+	tasks map[string]bool // that are not removed yet
 }
 
 func newFake() *fakeExecutor {
-	return &fakeExecutor{calls: map[string]int{}, stops: map[string]chan struct{}{}}
+	return &fakeExecutor{calls: map[string]int{}, stops: map[string]chan struct{}{}, tasks: map[string]bool{}}
+}
+
+// nextFake returns the executor of a node's next daemon, which finds the tasks of the last one.
+func nextFake(last *running) *fakeExecutor {
+	next, f := newFake(), last.cfg.Executor.(*fakeExecutor)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	maps.Copy(next.tasks, f.tasks)
+	return next
+}
+
+func (f *fakeExecutor) Sweep(assigned func(taskID string) bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for id := range f.tasks {
+		if !assigned(id) {
+			delete(f.tasks, id)
+			f.calls["shutdown"]++
+			f.calls["remove"]++
+		}
+	}
 }
 
 func (f *fakeExecutor) count(op string) {
@@ -86,10 +108,12 @@ func (f *fakeExecutor) Configure(context.Context, *api.Node) error         { ret
 func (f *fakeExecutor) SetNetworkBootstrapKeys([]*api.EncryptionKey) error { return nil }
 func (f *fakeExecutor) Secrets() exec.SecretsManager                       { return secrets.NewManager() }
 func (f *fakeExecutor) Configs() exec.ConfigsManager                       { return configs.NewManager() }
-func (f *fakeExecutor) Sweep(func(string) bool)                            {}
 func (f *fakeExecutor) BindSources() map[string][]string                   { return nil }
 func (f *fakeExecutor) Controller(t *api.Task) (exec.Controller, error) {
 	f.count("controller")
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.tasks[t.ID] = true
 	return &fakeController{f: f, t: t}, nil
 }
 
@@ -126,8 +150,15 @@ func (c *fakeController) Shutdown(context.Context) error {
 	return nil
 }
 func (c *fakeController) Terminate(context.Context) error { c.f.count("terminate"); return nil }
-func (c *fakeController) Remove(context.Context) error    { c.f.count("remove"); return nil }
 func (c *fakeController) Close() error                    { return nil }
+
+func (c *fakeController) Remove(context.Context) error {
+	c.f.mu.Lock()
+	defer c.f.mu.Unlock()
+	delete(c.f.tasks, c.t.ID)
+	c.f.calls["remove"]++
+	return nil
+}
 
 func (*fakeController) ContainerStatus(context.Context) (*api.ContainerStatus, error) {
 	return nil, nil

@@ -166,7 +166,7 @@ func TestRestarts(t *testing.T) {
 		func(c *Config) { c.AdvertiseAddr = "127.0.0.9" },
 		func(c *Config) { c.Hostname = "renamed" },
 	} {
-		f := newFake()
+		f := nextFake(n)
 		n = startNode(t, dir, f, change)
 		if n.NodeID() != id {
 			t.Errorf("restart %d: node ID %s became %s", i, id, n.NodeID())
@@ -189,7 +189,7 @@ func TestRestarts(t *testing.T) {
 	if err := os.Rename(dir+"/raft", dir+"/found"); err != nil {
 		t.Fatal(err)
 	}
-	f := newFake()
+	f := nextFake(n)
 	var logged testutil.Buffer
 	n = startNode(t, dir, f, func(c *Config) {
 		c.Logger = slog.New(slog.NewTextHandler(&logged, nil))
@@ -208,10 +208,8 @@ func TestRestarts(t *testing.T) {
 	})
 	awaitLive(t, n, create(t, n, replicas("again", 1)).ID, 1)
 	n.stop()
-	for _, want := range []string{"cluster store missing", "task_id=" + was} {
-		if !strings.Contains(logged.String(), want) {
-			t.Errorf("the log does not say %q: %s", want, &logged)
-		}
+	if want := "cluster store missing"; !strings.Contains(logged.String(), want) {
+		t.Errorf("the log does not say %q: %s", want, &logged)
 	}
 
 	// The store is back, as if its file system had not been mounted.

@@ -111,7 +111,7 @@ func TestStore6(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	f := newFake()
+	f := nextFake(away)
 	begun := time.Now()
 	var logged testutil.Buffer
 	back := startNode(t, away.cfg.StateDir, f, func(c *Config) {
