@@ -35,8 +35,8 @@ func (e addressChanged) Error() string { return "this node's address changed to 
 
 // machine returns the addresses and routes of this machine.
 func (c Config) machine() hostaddr.Machine {
-	routes, simulated := c.Sockets.(hostaddr.Routes)
-	if !simulated {
+	routes := c.Routes
+	if routes == nil {
 		routes = hostaddr.Kernel{}
 	}
 	return hostaddr.Machine{Routes: routes, Own: c.OwnAddress}

@@ -16,6 +16,7 @@ import (
 	"satld/cluster/internal/rpc"
 	"satld/cluster/internal/volumestate"
 	"satld/cluster/peers"
+	"satld/internal/host/hostaddr"
 	"satld/network/senders"
 	"satld/network/wireguard"
 )
@@ -71,8 +72,9 @@ type Config struct {
 	ForceNewCluster bool
 	// StartInactive makes a node that starts inactive, unless its cluster was chosen by an operator or is in use.
 	StartInactive bool
-	// Sockets replaces those of this machine in a simulation, and also its addresses if it implements hostaddr.Routes. It may be nil.
+	// Sockets replaces those of this machine in a simulation, and Routes its addresses. Each may be nil.
 	Sockets Sockets
+	Routes  hostaddr.Routes
 
 	reports        *peers.ReportSequence   // of this run of the daemon
 	paths          *peertraffic.PathMemory // likewise

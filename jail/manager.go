@@ -50,6 +50,7 @@ type Manager struct {
 	shim    *shimLink
 	driver  oci.Driver
 	host    oci.Host
+	freezer oci.Freezer // may be nil
 	memory  memoryFiles
 	changes *notifier
 	guard   *commandGuard
@@ -144,7 +145,7 @@ func newManager(cfg Config, dir oci.StateDir, memoryDir string, sys oci.System) 
 		output: output{dir: logDirs{dir}, shim: link},
 		execs:  execs{dir: dir, shim: link, driver: sys.Driver, guard: guard, log: cfg.Logger},
 		probes: probes{runner: sys.Prober, guard: guard, running: make(map[*probe]string)},
-		cfg:    cfg, dir: logDirs{dir}, shim: link, driver: sys.Driver, host: sys.Host,
+		cfg:    cfg, dir: logDirs{dir}, shim: link, driver: sys.Driver, host: sys.Host, freezer: sys.Freezer,
 		memory: memoryFiles{dir: memoryDir, host: sys.Host}, changes: changes, guard: guard, log: cfg.Logger,
 	}
 }

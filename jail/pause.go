@@ -45,8 +45,8 @@ func (m *Manager) Pause(ctx context.Context, id string) error {
 }
 
 func (m *Manager) freeze(ctx context.Context, id string) error {
-	if host, ok := m.host.(oci.Freezer); ok {
-		return host.Freeze(ctx, id)
+	if m.freezer != nil {
+		return m.freezer.Freeze(ctx, id)
 	}
 	return oci.RunOrDie(ctx, m.driver.Pause(id))
 }

@@ -74,6 +74,12 @@ type links interface {
 	relay(ctx context.Context, overlays []relayed) error
 	// underlay returns the Underlay, which may not exist yet.
 	underlay() Underlay
+	// uplinks implements Manager.Uplinks.
+	uplinks(ctx context.Context) ([]string, error)
+	// stopOffload makes a tunnel compute its checksums, if it leaves them to the network card.
+	stopOffload(name string) error
+	// pinner returns nil if no entries need to be pinned.
+	pinner() pinner
 
 	// These look into the network stack of a container.
 	sockets(ctx context.Context, containerID string) (sockets.Sample, error)

@@ -362,3 +362,9 @@ func newLinks(m mark, netnsDir string, j journal) (links, error) {
 	}
 	return newNetlinkLinks(m, netnsDir)
 }
+
+func (*netlinkLinks) uplinks(context.Context) ([]string, error) {
+	return nil, fmt.Errorf("list uplinks: %w", errdefs.ErrNotImplemented)
+}
+
+func (*netlinkLinks) pinner() pinner { return nil }

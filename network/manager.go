@@ -15,8 +15,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/containerd/errdefs"
-
 	"satld/internal/host/bsdsys"
 	"satld/internal/host/command"
 )
@@ -252,15 +250,7 @@ func (m *Manager) Group() string { return m.mark.group() }
 // Uplinks returns the sorted names of the interfaces that lead out of the host:
 // those that are up, have an IPv4 or routable IPv6 address and are neither ours nor a loopback.
 // It is only implemented on FreeBSD, whose packet filter needs them.
-func (m *Manager) Uplinks(ctx context.Context) ([]string, error) {
-	l, ok := m.links.(interface {
-		uplinks(ctx context.Context) ([]string, error)
-	})
-	if !ok {
-		return nil, fmt.Errorf("list uplinks: %w", errdefs.ErrNotImplemented)
-	}
-	return l.uplinks(ctx)
-}
+func (m *Manager) Uplinks(ctx context.Context) ([]string, error) { return m.links.uplinks(ctx) }
 
 // Close ends the Manager's background work. All networks stay in place.
 func (m *Manager) Close() error {

@@ -85,6 +85,10 @@ func (f *fakeLinks) resize(_ context.Context, containerID string, wires []wire) 
 	}
 	return f.resizeErr
 }
+func (*fakeLinks) uplinks(context.Context) ([]string, error) { return nil, errdefs.ErrNotImplemented }
+func (*fakeLinks) stopOffload(string) error                  { return nil }
+func (*fakeLinks) pinner() pinner                            { return nil }
+
 func (f *fakeLinks) tunnel(_ context.Context, n Network, _ netip.Addr, peers []Peer) error {
 	f.peers[n.ID] = peers
 	return nil

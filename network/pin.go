@@ -33,8 +33,8 @@ type neighbour struct {
 
 // startPinning has the entries pinned now, and again while any address is attracted; the caller holds the lock.
 func (t *takeover) startPinning() {
-	p, needed := t.links.(pinner)
-	if !needed || t.closed {
+	p := t.links.pinner()
+	if p == nil || t.closed {
 		return
 	}
 	if t.repin != nil {

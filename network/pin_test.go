@@ -17,6 +17,8 @@ type pinningLinks struct {
 	pinned []string
 }
 
+func (l *pinningLinks) pinner() pinner { return l }
+
 func (*pinningLinks) peers(string) map[netip.Addr]string {
 	return map[netip.Addr]string{netip.MustParseAddr("10.88.0.9"): "remote"}
 }

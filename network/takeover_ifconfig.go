@@ -72,3 +72,5 @@ func (l *ifconfigLinks) lives(ctx context.Context, jail string) (bool, error) {
 	j, found, err := bsdsys.FindJail(ctx, l.kernel, jail)
 	return found && !j.Dying, err
 }
+
+func (l *ifconfigLinks) pinner() pinner { return l }

@@ -164,3 +164,5 @@ func (l *ifconfigLinks) resize(ctx context.Context, jail string, wires []wire) e
 	}
 	return nil
 }
+
+func (*ifconfigLinks) stopOffload(string) error { return nil }

@@ -22,11 +22,6 @@ type tunnels struct {
 	freeBSD atomic.Pointer[[]netip.Addr]
 }
 
-// offloader is implemented by links whose tunnels leave checksums to the network card.
-type offloader interface {
-	stopOffload(name string) error
-}
-
 // SetFreeBSDHosts names the hosts of peers that run FreeBSD, for later calls of SetPeers. It never waits.
 //
 // Between virtual machines of one hypervisor, nothing computes an offloaded checksum. The packet only
@@ -91,8 +86,8 @@ func (t *tunnels) connect(ctx context.Context, networks []Network, encrypted boo
 		slices.SortFunc(of, func(a, b Peer) int { return a.Addr.Compare(b.Addr) })
 		of = slices.CompactFunc(of, func(a, b Peer) bool { return a.Addr == b.Addr })
 		err := t.links.tunnel(ctx, n, local, of)
-		if l, ok := t.links.(offloader); ok && err == nil && slices.ContainsFunc(of, t.onFreeBSD) {
-			err = l.stopOffload(t.bridges.mark.tunnel(n.ID))
+		if err == nil && slices.ContainsFunc(of, t.onFreeBSD) {
+			err = t.links.stopOffload(t.bridges.mark.tunnel(n.ID))
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("network %s: %w", n.Name, err))

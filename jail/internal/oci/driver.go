@@ -38,7 +38,7 @@ type Driver interface {
 	// FailsOnStderr reports whether the runtime writes that message to the command's stderr,
 	// and not to its log.
 	FailsOnStderr() bool
-	Pause(id string) []string // nil if the Host is a Freezer
+	Pause(id string) []string // nil if the System has a Freezer
 }
 
 // RuntimeLimit bounds each command of the runtime.

@@ -61,7 +61,7 @@ type Host interface {
 	Close()
 }
 
-// Freezer is a Host that pauses containers itself, because its runtime cannot.
+// Freezer pauses the containers of a runtime that cannot.
 type Freezer interface {
 	// Freeze returns when all processes of the container are stopped. After a failure, some may be.
 	Freeze(ctx context.Context, id string) error
@@ -83,9 +83,10 @@ const KillLimit = 30 * time.Second
 
 // System contains the parts that differ between platforms.
 type System struct {
-	Driver Driver
-	Host   Host
-	Prober Prober
+	Driver  Driver
+	Host    Host
+	Freezer Freezer // nil if the runtime can pause
+	Prober  Prober
 }
 
 // RuntimeTopic is the topic of findings about the runtime.

@@ -70,7 +70,7 @@ func New(ctx context.Context, dir oci.StateDir, memoryDir, path string, self []s
 	if err := reap.Become(); err != nil { // of the processes that probes leave behind
 		return oci.System{}, err
 	}
-	return oci.System{Driver: d, Host: h, Prober: &ocijailProber{dir: dir, driver: d}}, nil
+	return oci.System{Driver: d, Host: h, Freezer: h, Prober: &ocijailProber{dir: dir, driver: d}}, nil
 }
 
 func (h *freebsdHost) Creating() (done func()) { return func() {} }

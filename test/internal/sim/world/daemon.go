@@ -96,7 +96,7 @@ func (d *daemon) open(ctx context.Context) (err error) {
 	}
 	d.table.Settled()
 	d.node, err = cluster.Open(ctx, cluster.Config{
-		StateDir: dir, Hostname: name, ListenAddr: "0.0.0.0:2377", Sockets: d.sockets,
+		StateDir: dir, Hostname: name, ListenAddr: "0.0.0.0:2377", Sockets: d.sockets, Routes: d.sockets,
 		Executor: d.exec, Volumes: d.volumes, Traffic: d.table, Reach: fakeClaims{d}.update, Tunnels: networks, Logger: log,
 		Health:  func(serviceID string) any { return d.api.LocalHealth(serviceID) },
 		NodeAPI: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { d.api.NodeAPI().ServeHTTP(w, r) }),
