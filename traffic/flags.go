@@ -82,9 +82,10 @@ func (b Backend) AsStandby() Backend {
 	return b
 }
 
-// Decided returns the backend with a choice in its flags, for readers that do not call condition.Pick.
+// decided returns the backend with its choice in its flags, for readers that do not call condition.Pick.
 // These cannot express that only the published ports avoid it.
-func (b Backend) Decided(c condition.Choice) Backend {
+func (r *record) decided() Backend {
+	c := r.choice
 	s := condition.Standing{Traffic: c.Traffic, Stop: c.Address, Checks: c.Checks}
 	switch {
 	case !c.Alive():
@@ -94,12 +95,10 @@ func (b Backend) Decided(c condition.Choice) Backend {
 	case c.Named() && c.Load != condition.Calm:
 		s.Traffic, s.Checks = condition.Serves, condition.ChecksPass // the flags cannot say why it stays
 	}
-	b = b.With(s)
+	b := r.With(s)
 	b.Ejected, b.LastResort, b.Lost = c.Reason == condition.ReasonEjected, c.LastResort(), c.Lost()
 	return b
 }
-
-func (r *record) decided() Backend { return r.Decided(r.choice) }
 
 // reported returns a backend of this node as others need it: with its standing, from which they make their own choice.
 func (r *record) reported() Backend {
