@@ -25,6 +25,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"satld/cluster/internal/rpc"
 	"satld/test/testutil"
 )
 
@@ -65,8 +66,8 @@ func (s caller) accepted() (accepted []string) {
 			return err
 		},
 		"directory": func(ctx context.Context) error { // answers when there is news
-			ctx = metadata.NewOutgoingContext(ctx, metadata.Pairs(nameKey, "directory"))
-			return s.conn.Invoke(ctx, callMethod, &wrapperspb.BytesValue{Value: []byte(`""`)}, new(wrapperspb.BytesValue))
+			ctx = metadata.NewOutgoingContext(ctx, metadata.Pairs(nameKey, rpc.CallGetChanges))
+			return s.conn.Invoke(ctx, callMethod, &wrapperspb.BytesValue{Value: []byte(`{}`)}, new(wrapperspb.BytesValue))
 		},
 		"http": func(ctx context.Context) error {
 			stream, err := s.conn.NewStream(ctx, bothWays, httpMethod)
