@@ -53,6 +53,10 @@ const jobSeparator = ": "
 // membersSeparator stands before State.AwaitedMembers. Earlier releases take both for part of the detail.
 const membersSeparator = "; to keep a majority of the members serving (unless its parallelism is 0), it waits for "
 
+// mayAwaitMembers reports whether the message of a phase may end with State.AwaitedMembers. In all others,
+// membersSeparator is part of the detail.
+func (p Phase) mayAwaitMembers() bool { return p == Updating || p == RollingBack }
+
 // Of decodes the status of a service, which may be nil.
 func Of(status *api.UpdateStatus) State {
 	if status == nil {
@@ -84,7 +88,6 @@ func FromAPI(status *swarm.UpdateStatus) State {
 
 func decode(state api.UpdateStatus_UpdateState, message string) State {
 	s := State{Phase: Unknown}
-	message, s.AwaitedMembers, _ = strings.Cut(message, membersSeparator)
 	for _, f := range forms {
 		if f.state != state {
 			continue
@@ -98,6 +101,9 @@ func decode(state api.UpdateStatus_UpdateState, message string) State {
 	}
 	if s.HeldByJob() {
 		s.Job, s.Detail, _ = strings.Cut(s.Detail, jobSeparator)
+	}
+	if s.Phase.mayAwaitMembers() {
+		s.Detail, s.AwaitedMembers, _ = strings.Cut(s.Detail, membersSeparator)
 	}
 	return s
 }
@@ -115,10 +121,15 @@ func (s State) Message() string {
 	if s.HeldByJob() {
 		return s.form().prefix + s.Job + jobSeparator + s.Detail
 	}
-	if s.AwaitedMembers != "" {
-		return s.form().prefix + s.Detail + membersSeparator + s.AwaitedMembers
+	if !s.Phase.mayAwaitMembers() {
+		return s.form().prefix + s.Detail
 	}
-	return s.form().prefix + s.Detail
+	// The detail of a rollback quotes a task's error. If that has the separator, a comma replaces its semicolon.
+	message := s.form().prefix + strings.ReplaceAll(s.Detail, membersSeparator, ","+membersSeparator[1:])
+	if s.AwaitedMembers != "" {
+		message += membersSeparator + s.AwaitedMembers
+	}
+	return message
 }
 
 // ShownBy reports whether a status has the phase and the message of this state already.

@@ -123,13 +123,28 @@ func TestNoStatus(t *testing.T) {
 // The error of a task is part of the message, and may be any text.
 func TestDetailDoesNotChangeThePhase(t *testing.T) {
 	for _, quoted := range released {
-		paused := State{Phase: Paused, Detail: "due to failure or early termination of task t1: " + quoted.message}
-		got := Of(paused.Status())
-		if got.AwaitedMembers != "" { // the stored form cannot tell a quoted suffix from its own
-			got.Detail, got.AwaitedMembers = got.Detail+majority+got.AwaitedMembers, ""
+		detail := "due to failure or early termination of task t1: " + quoted.message
+		for _, want := range []State{
+			{Phase: Paused, Detail: detail},
+			{Phase: PausedByJob, Job: "migrate", Detail: detail},
+			{Phase: RollbackPaused, Detail: detail},
+			{Phase: RolledBack, Trigger: Automatic, Detail: detail},
+		} {
+			if got := Of(want.Status()); got != want {
+				t.Errorf("%+v is read as %+v", want, got)
+			}
 		}
-		if got != paused {
-			t.Errorf("%+v is read as %+v", paused, got)
+	}
+}
+
+// Only a rollback under way has both a task's error and members in its message.
+func TestDetailOfRollbackNamesNoMembers(t *testing.T) {
+	for _, members := range []string{"", "db.2"} {
+		stored := State{Phase: RollingBack, Trigger: Automatic, Detail: failure + majority + "db.9", AwaitedMembers: members}
+		want := stored
+		want.Detail = strings.Replace(stored.Detail, "; to keep", ", to keep", 1)
+		if got := Of(stored.Status()); got != want {
+			t.Errorf("%+v is read as %+v", stored, got)
 		}
 	}
 }
@@ -157,9 +172,6 @@ func FuzzStatus(f *testing.F) {
 			if !agrees {
 				t.Errorf("%s of %+v contradicts %v", name, s, state)
 			}
-		}
-		if s.HeldByJob() {
-			s.AwaitedMembers = "" // these phases have no place for them
 		}
 		if got := Of(s.Status()); got != s {
 			t.Errorf("%+v is stored and read as %+v", s, got)
