@@ -14,6 +14,7 @@ import (
 	"satld/cmd/satl/internal/converge"
 	"satld/cmd/satl/internal/statuspage"
 	"satld/internal/host/display"
+	"satld/internal/model/rolloutstate"
 )
 
 // resultWidth is that of the longest result.
@@ -85,7 +86,8 @@ func (w *deployWatch) summarize(ctx context.Context) error {
 
 // details returns the rest of a service's line in the summary.
 func (w *deployWatch) details(ctx context.Context, s *watched) string {
-	message := s.Seen.RolloutMessage()
+	rollout := s.Seen.Rollout()
+	gaveUp := rollout.Paused() || s.Seen.RolledBack() && rollout.Trigger == rolloutstate.Automatic
 	switch {
 	case s.Result == satl.ResultSkipped:
 		return "not deployed: " + cmp.Or(s.Text, "it comes after a service that has not completed")
@@ -95,8 +97,8 @@ func (w *deployWatch) details(ctx context.Context, s *watched) string {
 		return s.Problem.Cause
 	case !s.Result.Succeeded() && s.Problem != nil:
 		return s.Text + ": " + s.Problem.Cause
-	case s.Result == satl.ResultFailed && s.Seen.Service.UpdateStatus != nil && strings.Contains(message, s.Text):
-		return message
+	case s.Result == satl.ResultFailed && gaveUp && !s.Whole && !s.Raw:
+		return s.Seen.RolloutMessage() // it adds the cause
 	case !s.Result.Succeeded():
 		return s.Text
 	}
