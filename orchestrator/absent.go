@@ -92,7 +92,7 @@ func wouldOverlap(o, t *snapshot.Task) bool {
 func volumeTakenOver(t *snapshot.Task) bool {
 	return traits.OfTask(t.Task).Roams() && t.Slot.Tasks.Any(func(o *snapshot.Task) bool {
 		laterElsewhere := snapshot.NewestFirst(o, t) < 0 && o.NodeID != t.NodeID
-		mayHaveRun := o.DesiredState >= api.TaskStateRunning && o.Status.State >= api.TaskStateAssigned
+		mayHaveRun := task.Placed(o.Task) && !task.ToldToWait(o.Task)
 		return laterElsewhere && mayHaveRun
 	})
 }
@@ -141,7 +141,7 @@ func takeBudget(t *snapshot.Draft, successor *snapshot.Task) {
 // A recalled task is absent, and never gets its slot back: Plan repeats the order as soon as it can.
 func Recall(tx store.ReadTx, nodeID string, now time.Time) (tasks []*api.Task) {
 	wasReplaced := func(t *api.Task) bool {
-		return t.NodeID == nodeID && t.DesiredState == api.TaskStateShutdown && condition.Serving(t)
+		return t.NodeID == nodeID && task.Canceled(t) && !task.MarkedForRemoval(t) && condition.Serving(t)
 	}
 	for _, serviceID := range servicesOf(slices.DeleteFunc(storepeek.TasksOn(tx, nodeID), func(t *api.Task) bool { return !wasReplaced(t) })) {
 		v := view.Of(tx, serviceID, "")

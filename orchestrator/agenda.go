@@ -47,7 +47,7 @@ func (n *news) note(event events.Event) {
 		n.services, n.nodes, n.untidy = map[string]bool{}, map[string]bool{}, map[string]bool{}
 	}
 	concern := func(t *api.Task, routine bool) {
-		n.services[t.ServiceID] = n.services[t.ServiceID] || !routine && t.DesiredState != api.TaskStateRemove
+		n.services[t.ServiceID] = n.services[t.ServiceID] || !routine && !task.MarkedForRemoval(t)
 	}
 	switch e := event.(type) {
 	case api.EventCreateService:
@@ -61,11 +61,11 @@ func (n *news) note(event events.Event) {
 		n.created += limits.Stored(e.Task)
 	case api.EventUpdateTask:
 		concern(e.Task, e.OldTask != nil && !task.Ended(e.Task) && (e.OldTask.Status.State < api.TaskStateRunning || repeats(e.OldTask, e.Task)))
-		if task.ToldToStop(e.Task) && task.Inert(e.Task) {
+		if task.ToldToStop(e.Task) && !task.Occupies(e.Task) {
 			n.untidy[e.Task.ServiceID] = true
 		}
 	case api.EventDeleteTask:
-		concern(e.Task, task.Ended(e.Task) && e.Task.DesiredState > api.TaskStateRunning)
+		concern(e.Task, task.Ended(e.Task) && task.ToldToStop(e.Task))
 	case api.EventCreateNode:
 		n.nodes[e.Node.ID] = true
 	case api.EventUpdateNode:

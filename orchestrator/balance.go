@@ -111,7 +111,7 @@ func isCalm(sl *snapshot.Slot) bool {
 	if len(sl.Live) != 1 || len(sl.Stopping) > 0 {
 		return false
 	}
-	return sl.Live[0].Serves() && !sl.Live[0].Lingers
+	return sl.Live[0].Reported == snapshot.Serving && !sl.Live[0].Lingers
 }
 
 // moveTargets returns the IDs of the nodes that tasks may move to. next is when another node will have settled.

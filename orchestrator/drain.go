@@ -205,7 +205,7 @@ const placementTime = time.Second
 // unplacedAt returns when it is certain that a stand-in, which may be nil, finds no node. It is zero if it has one, or
 // if nodes have yet to find a new leader.
 func unplacedAt(s *snapshot.Snapshot, standIn *snapshot.Task) time.Time {
-	if standIn == nil || standIn.Status.State >= api.TaskStateAssigned {
+	if standIn == nil || task.Placed(standIn.Task) {
 		return time.Time{}
 	}
 	at := task.CreatedAt(standIn.Task)

@@ -77,7 +77,7 @@ func (d *Drain) add(s *snapshot.Snapshot, nodeID string) {
 			continue
 		}
 		row := DrainTask{ID: t.ID, Name: Name(t.Task), Step: DrainStopping}
-		if t.Has(cause.Drain) && t.DesiredState <= api.TaskStateCompleted {
+		if t.Has(cause.Drain) && !task.Canceled(t.Task) {
 			row.Step, row.Detail = drainStep(s, t)
 			if refusal := guard.Ask(s, t, cause.Drain); refusal != nil && refusal.AwaitedMembers != "" {
 				row.Step, row.AwaitedMembers = DrainWaiting, refusal.AwaitedMembers

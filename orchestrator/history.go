@@ -23,7 +23,7 @@ import (
 // planRemoved deletes the tasks that are marked for removal and do not run, and the attachments of lost nodes.
 func planRemoved(tasks iter.Seq[*api.Task]) (changes []Change) {
 	for t := range tasks {
-		if t.DesiredState == api.TaskStateRemove && task.Inert(t) || t.ServiceID == "" && t.Status.State == api.TaskStateOrphaned {
+		if task.MarkedForRemoval(t) && !task.Occupies(t) || t.ServiceID == "" && t.Status.State == api.TaskStateOrphaned {
 			changes = append(changes, Change{Reason: "removed task has ended", Delete: []*api.Task{t}})
 		}
 	}
@@ -38,7 +38,7 @@ func planHistory(views map[string]View, room int64, now time.Time) (changes []Ch
 		changes = append(changes, Change{Reason: "task history is full", Delete: []*api.Task{t}})
 	}
 	for _, v := range views {
-		if v.Service == nil || !slices.ContainsFunc(v.Tasks, task.Inert) {
+		if v.Service == nil || !slices.ContainsFunc(v.Tasks, func(t *api.Task) bool { return !task.Occupies(t) }) {
 			continue
 		}
 		limit := tasksPerSlot(v)
@@ -118,8 +118,8 @@ func mayFailAgain(t *snapshot.Task, now time.Time) bool {
 
 // retired reports whether a task does not run, never will, and is no result of a job's current run.
 func retired(t *api.Task, s *api.Service) bool {
-	if t.DesiredState >= api.TaskStateShutdown {
-		return task.Inert(t)
+	if task.Canceled(t) {
+		return !task.Occupies(t)
 	}
 	return task.Ended(t) && !jobrun.Current(s, t)
 }

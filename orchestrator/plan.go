@@ -80,7 +80,8 @@ func firstChanges(s *snapshot.Snapshot, planners ...intent.Planner) (all intent.
 
 // awaitReports looks again soon if a decision may depend on the report of a node, because one that says nothing new causes no event.
 func awaitReports(s *snapshot.Snapshot) []intent.Intent {
-	if s.Quorum().Stale || s.Tasks.Any(func(t *snapshot.Task) bool { return !t.Serves() && t.AwaitsReport() }) {
+	mayServeByNow := func(t *snapshot.Task) bool { return t.Reported != snapshot.Serving && t.AwaitsReport() }
+	if s.Quorum().Stale || s.Tasks.Any(mayServeByNow) {
 		return []intent.Intent{intent.Wait(s.Now.Add(snapshot.ReportTime))}
 	}
 	return nil

@@ -227,7 +227,7 @@ func planOrphans(s *snapshot.Snapshot) (intents []intent.Intent) {
 		switch {
 		case t.NodeID != "" && t.Node == nil, view.IsDown(t.Node) && !mayCreateVolume(t) && !mayUseFixedAddress(t):
 			intents = append(intents, intent.Write{Reason: "service and node were removed", Delete: snapshot.List{t}})
-		case t.DesiredState < api.TaskStateRemove:
+		case !task.MarkedForRemoval(t.Task):
 			intents = append(intents, intent.RemovalOf(cause.ServiceRemoved, t))
 		}
 	}
@@ -235,10 +235,11 @@ func planOrphans(s *snapshot.Snapshot) (intents []intent.Intent) {
 }
 
 func mayUseFixedAddress(t *snapshot.Task) bool {
-	return !task.Inert(t.Task) && traits.OfTask(t.Task).Has(traits.FixedAddress)
+	return task.Occupies(t.Task) && traits.OfTask(t.Task).Has(traits.FixedAddress)
 }
 
 // mayCreateVolume reports whether a task is starting on a node that had none of its volumes.
 func mayCreateVolume(t *snapshot.Task) bool {
-	return t.ComesUp() && len(traits.OfTask(t.Task).Volumes()) > 0 && t.State.Volume.NodeID == ""
+	comesUp := task.Occupies(t.Task) && !t.Runs()
+	return comesUp && len(traits.OfTask(t.Task).Volumes()) > 0 && t.State.Volume.NodeID == ""
 }

@@ -100,7 +100,7 @@ func startOf(s *snapshot.Snapshot, t *snapshot.Task) intent.Write {
 // which is prepared and starts at 5 s. That crashes too, and so does the next. The slot then stays empty until a new spec.
 func restartOf(s *snapshot.Snapshot, t *snapshot.Task) intent.Stop {
 	stop := intent.StopOf(cause.Ended, t)
-	if t.DesiredState < api.TaskStateRunning {
+	if task.ToldToWait(t.Task) {
 		// It has failed while it was prepared. Without this wait, an image that cannot be pulled would be retried without any delay.
 		stop.Deadline = t.DueAt()
 	}

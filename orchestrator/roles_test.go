@@ -14,6 +14,7 @@ import (
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/internal/task"
 )
 
 func TestRoles(t *testing.T) {
@@ -70,14 +71,21 @@ func TestRolesAgreeWithStates(t *testing.T) {
 
 func checkRoleAgrees(t *testing.T, x *snapshot.Task) {
 	t.Helper()
-	state := x.Status.State
+	state, desired := x.Status.State, x.DesiredState
+	pending := x.Reported == snapshot.Pending
 	for fact, agrees := range map[string]bool{
 		"the role Ended": (x.Role == snapshot.Ended) == (state > api.TaskStateRunning),
 		"Ended":          (x.Reported == snapshot.Ended) == (state > api.TaskStateRunning),
-		"Pending":        (x.Reported == snapshot.Pending) == (state < api.TaskStateStarting),
+		"Pending":        pending == (state < api.TaskStateStarting),
 		"Starting":       (x.Reported == snapshot.Starting) == (state == api.TaskStateStarting),
+		"Serving":        (x.Reported == snapshot.Serving) == condition.Serving(x.Task),
+		"ReportedRole":   snapshot.ReportedRole(x.Task) == x.Reported,
 		"Runs":           x.Runs() == (state == api.TaskStateRunning),
-		"ComesUp":        x.ComesUp() == (state >= api.TaskStateAssigned && state < api.TaskStateRunning),
+		"Placed":         task.Placed(x.Task) == (state > api.TaskStatePending),
+		"Prepared":       (pending && task.Prepared(x.Task)) == (state == api.TaskStateReady),
+		"Occupies":       task.Occupies(x.Task) == (state >= api.TaskStateAssigned && state <= api.TaskStateRunning),
+		"ToldToWait":     task.ToldToWait(x.Task) == (!x.ToldToRun() && !task.ToldToStop(x.Task)),
+		"Canceled":       task.Canceled(x.Task) == (desired >= api.TaskStateShutdown),
 	} {
 		if !agrees {
 			t.Errorf("%s is wrong for a task that is %v, should be %v, and has the node %q", fact, state, x.DesiredState, x.NodeID)

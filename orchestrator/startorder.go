@@ -68,7 +68,7 @@ func waitsItsTurn(s *snapshot.Snapshot, t *snapshot.Task) (waits bool, next time
 	if len(loose) == 0 || view.Runs(s.View) {
 		return false, time.Time{}
 	}
-	if t.Status.State < api.TaskStateReady {
+	if !task.Prepared(t.Task) {
 		return true, time.Time{} // its machine may not be back yet
 	}
 	waited := s.Now.Sub(task.Since(t.Task)).Abs()
@@ -91,9 +91,10 @@ func isComing(s *snapshot.Snapshot, d depends.Dependency, waited time.Duration) 
 		if !task.Live(t) {
 			continue
 		}
-		hasProcess := t.Status.State == api.TaskStateStarting && condition.Of(t).PID != 0
+		reported := snapshot.ReportedRole(t)
+		hasProcess := reported == snapshot.Starting && condition.Of(t).PID != 0
 		switch {
-		case t.Status.State == api.TaskStateRunning, hasProcess && d.Condition == depends.Started:
+		case reported >= snapshot.Withdrawn, hasProcess && d.Condition == depends.Started:
 			return false
 		case !task.FailingSince(t).IsZero(): // it is broken
 		case task.Occupies(t), waited < turnStep:

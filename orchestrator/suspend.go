@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/moby/swarmkit/v2/api"
-
 	"satld/internal/model/facts"
 	"satld/internal/model/traits"
 	"satld/orchestrator/internal/cause"
@@ -59,7 +57,7 @@ func isSuspended(t *snapshot.Task) bool { return t.State.Stop.Suspended }
 func suspendAll(s *snapshot.Snapshot) (intents []intent.Intent) {
 	for _, t := range s.Tasks {
 		switch {
-		case t.DesiredState == api.TaskStateRemove:
+		case task.MarkedForRemoval(t.Task):
 		case t.Reported == snapshot.Pending, t.Has(cause.VolumeLost):
 			intents = append(intents, discard(t))
 		case isSuspended(t):

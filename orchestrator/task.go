@@ -96,7 +96,7 @@ func nodeError(t *api.Task, state *taskstate.State) string {
 // DelayText describes what delays a task that has not started, such as "restart
 // delay, starts in 4s". It returns "" if no delay applies.
 func DelayText(t *api.Task, now time.Time) string {
-	if t.DesiredState >= api.TaskStateRunning {
+	if !task.ToldToWait(t) {
 		return ""
 	}
 	state := taskstate.Of(t)
@@ -152,7 +152,7 @@ func VolumeWait(t *api.Task) (name, reason string) {
 	if t.Status.State == api.TaskStateNew && volume.Name != "" {
 		return volume.Name, t.Status.Err
 	}
-	if t.Status.State != api.TaskStatePending || volume.NodeID == "" {
+	if !task.AwaitsScheduler(t) || volume.NodeID == "" {
 		return "", ""
 	}
 	reason = fmt.Sprintf("%s is on node %s, which cannot take the task: %s", DataName(volume.Name), volume.Hostname, t.Status.Err)

@@ -117,7 +117,7 @@ func (u update) needsRetry(sl *snapshot.Slot) bool {
 	if own.Final() {
 		return true
 	}
-	failing := !t.Serves() && !FailingSince(t.Task).IsZero()
+	failing := t.Reported != snapshot.Serving && !FailingSince(t.Task).IsZero()
 	return failing && !u.Rollout.Active()
 }
 

@@ -143,7 +143,7 @@ func isBound(s *snapshot.Snapshot, t *snapshot.Task) bool {
 		return false
 	}
 	statusIsStale := t.AwaitsReport() || t.ToldToRun() && t.MayHaveStarted()
-	if !t.Serves() && !mayOnlyBeBusy(s, t) && !statusIsStale {
+	if t.Reported != snapshot.Serving && !mayOnlyBeBusy(s, t) && !statusIsStale {
 		return false
 	}
 	if t.Slot.Live.Any(func(o *snapshot.Task) bool { return o != t && o.Role >= snapshot.OnTrial }) {

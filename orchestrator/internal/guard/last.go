@@ -6,8 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/moby/swarmkit/v2/api"
-
 	"satld/internal/model/traits"
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/snapshot"
@@ -142,5 +140,5 @@ func replacesAllAtOnce(s *snapshot.Snapshot, old *snapshot.Task) bool {
 // continuesIn reports whether a rollout has ended despite a failure in a slot, and a new task is prepared there after all.
 func continuesIn(s *snapshot.Snapshot, sl *snapshot.Slot) bool {
 	next := sl.Progress().New
-	return next != nil && next.Status.State == api.TaskStateReady && !s.Rollout.CompletedAt.IsZero()
+	return next != nil && next.Reported == snapshot.Pending && task.Prepared(next.Task) && !s.Rollout.CompletedAt.IsZero()
 }

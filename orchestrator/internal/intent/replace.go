@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/moby/swarmkit/v2/api"
-
 	"satld/internal/model/condition"
 	"satld/internal/model/facts"
 	"satld/internal/model/taskstate"
@@ -136,7 +134,7 @@ func (r Replace) splitsData(old *snapshot.Task) bool {
 		return false
 	}
 	unbound := old.NodeID == "" && old.State.Volume.NodeID == ""
-	return old.Status.State == api.TaskStatePending && unbound && traits.OfTask(old.Task).Pinned()
+	return task.AwaitsScheduler(old.Task) && unbound && traits.OfTask(old.Task).Pinned()
 }
 
 // step returns the present step, and when time alone may change it.
@@ -167,9 +165,9 @@ func (r Replace) stepOfSuccessor(s *snapshot.Snapshot) (step, time.Time) {
 		return stepStop, time.Time{}
 	case t.Role == snapshot.Ended:
 		return stepFailed, time.Time{}
-	case t.Status.State < api.TaskStateAssigned:
+	case !task.Placed(t.Task):
 		return r.placingStep(s)
-	case t.Status.State < api.TaskStateReady, t.DueAt().After(s.Now):
+	case !task.Prepared(t.Task), t.DueAt().After(s.Now):
 		return stepPrepare, at
 	case len(r.Old) > 0 && r.Old.Fittest().MustFinish():
 		return stepPrepare, at

@@ -199,7 +199,7 @@ func (stop *Stop) AddSuccessor(s *snapshot.Snapshot, old *snapshot.Draft, used r
 		t = s.Again(old.Base, old.Base.Slot.Key)
 		stop.With.Create = append(stop.With.Create, t)
 	}
-	if t.Status.State < api.TaskStateAssigned {
+	if !task.Placed(t.Task) {
 		s.HoldSuccessor(t, old.Base)
 	}
 	t.State.Restart.Used, t.State.Restart.DueAt = used, due

@@ -6,9 +6,6 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/moby/swarmkit/v2/api"
-
-	"satld/internal/model/condition"
 	"satld/internal/model/jobrun"
 	"satld/internal/model/restart"
 	"satld/internal/model/taskstate"
@@ -118,19 +115,6 @@ func (r *run) fail(s *snapshot.Snapshot, t *snapshot.Task, why string) intent.St
 	return stop
 }
 
-// endedByNode returns how its node has cut a task short, or "" if the task has failed by itself.
-func endedByNode(t *snapshot.Task) string {
-	switch {
-	case t.Status.State == api.TaskStateOrphaned:
-		return "its node was lost, so its result is unknown"
-	case t.Status.State == api.TaskStateShutdown:
-		return "its node has stopped it"
-	case !task.EndedByItself(t.Task):
-		return cmp.Or(t.Status.Err, condition.TextMachineRestarted)
-	}
-	return ""
-}
-
 // PlanMigration applies the rules of jobs to the migration of a Compose project. That is stored as a replicated
 // service, because a mode cannot change, whereas a file may add or drop the condition, and earlier clients send that mode.
 func PlanMigration(s *snapshot.Snapshot) (intents []intent.Intent) {
@@ -143,8 +127,8 @@ func PlanMigration(s *snapshot.Snapshot) (intents []intent.Intent) {
 			intents = append(intents, intent.RemovalOf(cause.Unfit, t))
 		case t.MustFinish():
 			intents = append(intents, planAttempt(s, t, interruptMigration)...)
-		case t.Attempt && (endedByNode(t) != "" || t.State.Restart.Final()): // any other end is an ordinary restart
-			intents = append(intents, interruptMigration(s, t, endedByNode(t)))
+		case t.Attempt && (task.EndedByNode(t.Task) != "" || t.State.Restart.Final()): // any other end is an ordinary restart
+			intents = append(intents, interruptMigration(s, t, task.EndedByNode(t.Task)))
 		}
 	}
 	return intents

@@ -48,7 +48,7 @@ func Planners(s *snapshot.Snapshot) []intent.Planner {
 		r.began = loop.Earliest(r.began, taskstate.Of(t).Job.RunBeganAt)
 	}
 	r.leaving = s.Tasks.Only(func(t *snapshot.Task) bool {
-		if t.DesiredState > api.TaskStateCompleted {
+		if task.Canceled(t.Task) {
 			return t.Stopping()
 		}
 		return jobrun.Active(t.Task) && !jobrun.Current(s.Service, t.Task)
@@ -68,14 +68,14 @@ func (r *run) planTask(s *snapshot.Snapshot, t *snapshot.Task) []intent.Intent {
 	switch {
 	case slotIsGone && !jobrun.Current(s.Service, t.Task):
 		return []intent.Intent{intent.Write{Reason: "node was removed", Delete: snapshot.List{t}}}
-	case t.DesiredState > api.TaskStateCompleted, t.Completed():
+	case task.Canceled(t.Task), t.Completed():
 		return nil
 	case jobrun.Waits(t.Task):
 		return r.planWaiting(s, t)
 	case t.Role != snapshot.Ended:
 		return r.planRunning(s, t)
 	}
-	return []intent.Intent{r.fail(s, t, endedByNode(t))}
+	return []intent.Intent{r.fail(s, t, task.EndedByNode(t.Task))}
 }
 
 func (r *run) planSlots(s *snapshot.Snapshot) (intents []intent.Intent) {
@@ -179,7 +179,7 @@ func (r *run) planWaiting(s *snapshot.Snapshot, t *snapshot.Task) []intent.Inten
 	case t.DueAt().After(s.Now):
 		return []intent.Intent{intent.Wait(t.DueAt()), intent.Wait(deadline)}
 	case t.Role == snapshot.Ended: // it could not be prepared
-		return []intent.Intent{r.fail(s, t, endedByNode(t))}
+		return []intent.Intent{r.fail(s, t, task.EndedByNode(t.Task))}
 	}
 	return append(r.start(s, t), intent.Wait(deadline))
 }
@@ -197,7 +197,8 @@ func unfit(t *snapshot.Task) bool {
 
 // start tells a prepared task to start, unless it must wait for other services or tasks.
 func (r *run) start(s *snapshot.Snapshot, t *snapshot.Task) []intent.Intent {
-	if t.Status.State != api.TaskStateReady || t.Node.Status.State != api.NodeStatus_READY {
+	canStart := t.Reported == snapshot.Pending && task.Prepared(t.Task)
+	if !canStart || t.Node.Status.State != api.NodeStatus_READY {
 		return nil
 	}
 	d := t.Edit()

@@ -16,6 +16,7 @@ import (
 	"satld/internal/model/taskstate"
 	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
+	"satld/orchestrator/internal/task"
 )
 
 // Origin returns the ID of the node on which a stack was last deployed, or "", and the specs of its running deploys.
@@ -55,7 +56,7 @@ func (c *chooser) narrow(t *api.Task, nodes []*api.Node) []*api.Node {
 func (c *chooser) withAddresses(t *api.Task, addrs []netip.Addr, nodes []*api.Node) (found []*api.Node) {
 	hasReplica := make(map[string]bool)
 	for stored := range storepeek.EachTaskOf(c.tx, t.ServiceID) {
-		if o := c.usage.placed[stored.ID]; o != nil && o.Slot != t.Slot && active(o) {
+		if o := c.usage.placed[stored.ID]; o != nil && o.Slot != t.Slot && !task.Canceled(o) {
 			hasReplica[o.NodeID] = true
 		}
 	}
@@ -102,7 +103,7 @@ func (c *chooser) nodeOf(s *api.Service) string {
 	tasks := slices.SortedFunc(storepeek.EachTaskOf(c.tx, s.ID), records.OldestFirst)
 	for _, stored := range slices.Backward(tasks) {
 		t := cmp.Or(c.usage.placed[stored.ID], c.usage.waiting[stored.ID])
-		if t == nil || !active(t) {
+		if t == nil || task.Canceled(t) {
 			continue
 		}
 		if id := cmp.Or(t.NodeID, taskstate.Of(t).Volume.NodeID); id != "" {

@@ -19,6 +19,7 @@ import (
 	"satld/internal/model/reason"
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
+	"satld/orchestrator/internal/task"
 	"satld/swarmspec"
 )
 
@@ -140,7 +141,7 @@ func (c *chooser) strand(t *api.Task) {
 	}
 	replaced := make(map[string]int)
 	for _, o := range c.slotMates(t) {
-		if active(o) {
+		if !task.Canceled(o) {
 			replaced[o.NodeID]++
 		}
 	}
@@ -200,7 +201,7 @@ func (c *chooser) outgoing(t *api.Task) map[string]int {
 	counts, newest := make(map[string]int), make(map[uint64]*api.Task)
 	for stored := range storepeek.EachTaskOf(c.tx, t.ServiceID) {
 		next := cmp.Or(c.usage.placed[stored.ID], c.usage.waiting[stored.ID])
-		if next == nil || !active(next) {
+		if next == nil || task.Canceled(next) {
 			continue
 		}
 		old := newest[next.Slot]

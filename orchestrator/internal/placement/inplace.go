@@ -6,6 +6,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/store/storepeek"
+	"satld/orchestrator/internal/task"
 )
 
 // shared is what the usage counts twice, because tasks of one slot will have it one after the other.
@@ -27,7 +28,7 @@ func (c *chooser) sharedFor(t *api.Task, inPlace bool) shared {
 		counted[o.ID] = true
 		s.cpus[o.NodeID] += cpus
 		s.memory[o.NodeID] += memory
-		if o.ServiceID == t.ServiceID && active(o) {
+		if o.ServiceID == t.ServiceID && !task.Canceled(o) {
 			s.replicas[o.NodeID]++
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
 	"satld/internal/store/storewatch"
+	"satld/orchestrator/internal/task"
 )
 
 const (
@@ -127,7 +128,7 @@ func (p placer) decide() (changed []*api.Task) {
 
 // place gives a task its node, or says why it waits. The texts are Docker's.
 func place(t *api.Task, c *chooser) {
-	if !active(t) {
+	if task.Canceled(t) {
 		t.Status.State, t.Status.Err = api.TaskStateShutdown, ""
 		return
 	}

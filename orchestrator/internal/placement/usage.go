@@ -10,6 +10,7 @@ import (
 
 	"satld/internal/model/portaddr"
 	"satld/internal/model/taskstate"
+	"satld/orchestrator/internal/task"
 )
 
 // failureMemory is how long a task's failure counts against its node.
@@ -53,8 +54,6 @@ func newUsage() *usage {
 	return &usage{map[string]*api.Task{}, map[string]*api.Task{}, map[string]*api.Task{}, map[string]load{}, map[hostPort][]portaddr.Claim[string]{}, map[trial][]time.Time{}}
 }
 
-func active(t *api.Task) bool { return t.DesiredState <= api.TaskStateCompleted }
-
 // set takes the new version of a task, or nil. It reports whether a waiting task may have found a place.
 func (u *usage) set(id string, t *api.Task) bool {
 	old := u.placed[id]
@@ -76,7 +75,7 @@ func (u *usage) set(id string, t *api.Task) bool {
 		if t.DesiredState == api.TaskStateReady && taskstate.Of(t).Placement.InPlace { // most tasks need no decoding
 			u.inPlace[id] = t
 		}
-		return old != nil && old.Status.State == t.Status.State || !active(t) // a start makes no room
+		return old != nil && old.Status.State == t.Status.State || task.Canceled(t) // a start makes no room
 	case old != nil && (t.Status.State == api.TaskStateFailed || t.Status.State == api.TaskStateRejected):
 		k := trialOf(t, t.NodeID)
 		u.failures[k] = append(u.failures[k], slices.Repeat([]time.Time{time.Now()}, blame(t))...)
@@ -98,7 +97,7 @@ func (u *usage) count(t *api.Task, n int) {
 	if l.byService == nil {
 		l.byService = make(map[string]int)
 	}
-	if active(t) {
+	if !task.Canceled(t) {
 		l.tasks += n
 		add(l.byService, t.ServiceID, n)
 	}

@@ -61,9 +61,9 @@ func discard(s *snapshot.Snapshot, t *snapshot.Task) []intent.Intent {
 	}
 	servesInstead := func(o *snapshot.Task) bool {
 		outdatedCanary := o.IsCanary() && o.Outdated
-		return o.ToldToRun() && o.Serves() && o.Reachable() && !outdatedCanary
+		return o.ToldToRun() && o.Reported == snapshot.Serving && o.Reachable() && !outdatedCanary
 	}
-	if t.Serves() && !s.Tasks.Any(servesInstead) {
+	if t.Reported == snapshot.Serving && !s.Tasks.Any(servesInstead) {
 		return nil // it is all that the service has
 	}
 	return []intent.Intent{intent.StopOf(cause.Discarded, t)}

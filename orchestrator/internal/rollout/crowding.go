@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/moby/swarmkit/v2/api"
-
 	"satld/internal/util/loop"
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/guard"
@@ -69,14 +67,14 @@ func displacingOld(s *snapshot.Snapshot) (tasks snapshot.List) {
 	for _, t := range s.Tasks {
 		switch {
 		case !t.Live, t.Role == snapshot.Ended, t.StandsIn():
-		case t.Serves():
+		case t.Reported == snapshot.Serving:
 			hasOthers = true
 		case t.IsCanary(), t.Unproven():
 			tasks = append(tasks, t)
 			failed = failed || t.State.Rollout.Failed()
 		case task.Occupies(t.Task):
 			hasOthers = true
-		case t.Outdated && t.Status.State == api.TaskStatePending:
+		case t.Outdated && task.AwaitsScheduler(t.Task):
 			waiting = t
 		}
 	}
@@ -110,7 +108,7 @@ func idleInPause(s *snapshot.Snapshot) (tasks snapshot.List) {
 // blockingRollout returns the new tasks that wait for another slot to serve, and have the room which that slot needs.
 func blockingRollout(s *snapshot.Snapshot) (tasks snapshot.List) {
 	for _, p := range s.Progress() {
-		if !stalled(s, p) || p.New.DesiredState >= api.TaskStateRunning {
+		if !stalled(s, p) || !task.ToldToWait(p.New.Task) {
 			continue
 		}
 		isBlocked := func(other *snapshot.Progress) bool {

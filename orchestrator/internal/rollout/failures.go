@@ -167,7 +167,7 @@ func giveUp(s *snapshot.Snapshot, last *snapshot.Task) intent.Write {
 // whether that failure causes a rollback, which then replaces the task.
 func RecordEnd(s *snapshot.Snapshot, d *snapshot.Draft) (rollback bool) {
 	t := d.Base
-	failsLate := t.Status.State == api.TaskStateFailed && snapshot.StaysWatched(t)
+	failsLate := t.Failed() && snapshot.StaysWatched(t)
 	besideOld := t.Slot.Live.Any(func(o *snapshot.Task) bool { return o.Outdated })
 	watched := t.Unproven() || besideOld || failsLate
 	if !watched || t.Outdated {

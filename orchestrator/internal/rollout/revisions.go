@@ -83,7 +83,7 @@ func wantsNoTask(s *snapshot.Snapshot) bool {
 
 // Worked reports whether a task of the service's spec serves, has completed, or has served for the monitoring window.
 func Worked(s *snapshot.Snapshot, t *snapshot.Task) bool {
-	if t.Serves() || t.Completed() {
+	if t.Reported == snapshot.Serving || t.Completed() {
 		return !t.HasOlderSpec()
 	}
 	if t.Role != snapshot.Ended || !task.Served(t.Task) {
@@ -110,7 +110,7 @@ func replicaInUse(tasks []*api.Task) (id replica.ID) {
 			continue
 		}
 		id = replica.Of(t).First()
-		if !task.ToldToStop(t) && t.Status.State == api.TaskStateRunning {
+		if !task.ToldToStop(t) && snapshot.ReportedRole(t) >= snapshot.Withdrawn {
 			break // it outlasts a successor that has started beside it
 		}
 	}

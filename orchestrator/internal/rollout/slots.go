@@ -6,8 +6,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/moby/swarmkit/v2/api"
-
 	"satld/internal/model/condition"
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/intent"
@@ -139,7 +137,7 @@ func superseded(s *snapshot.Snapshot, p *snapshot.Progress, stays *snapshot.Task
 		if s.Rollout.Active() && !mayNeedRoom && slices.Contains(s.LastInNetworks(), t) {
 			continue // it stops with the other old task
 		}
-		waitsForNode := t.Status.State <= api.TaskStatePending || t.WaitsInPlace()
+		waitsForNode := !task.Placed(t.Task) || t.WaitsInPlace()
 		if stays != nil || waitsForNode {
 			stop := intent.StopOf(cause.Superseded, t)
 			stop.ReliesOn, stop.With.Unchanged = stays, snapshot.List{kept}

@@ -68,7 +68,8 @@ func (sl *Slot) firstWriterAfter(program taskstate.Program) (first *Task, known 
 	for _, t := range sl.Tasks {
 		if specs.ProgramOf(&t.Spec) != program {
 			known = t.State.Rollout.DataFits == program // it stands for the tasks before it
-			if mayHaveRun(t) && !leftUntouched(t) {
+			leftUntouched := t.Reported == Ended && condition.Of(t.Task).Untouched
+			if mayHaveRun(t) && !leftUntouched {
 				first = t
 			}
 		} else if mayHaveRun(t) {
@@ -93,10 +94,8 @@ func mayHaveRun(t *Task) bool {
 	if t.Reported == Ended {
 		return t.Status.GetContainer() != nil && t.Status.State != api.TaskStateRejected || t.Status.State == api.TaskStateOrphaned
 	}
-	return t.Status.State >= api.TaskStateAssigned && t.DesiredState >= api.TaskStateRunning
+	return task.Placed(t.Task) && !task.ToldToWait(t.Task)
 }
-
-func leftUntouched(t *Task) bool { return t.Reported == Ended && condition.Of(t.Task).Untouched }
 
 // describeData sets taskstate.Rollout.DataOf and DataFits of a new task of the service's spec.
 func (s *Snapshot) describeData(t *Draft, key Key) {

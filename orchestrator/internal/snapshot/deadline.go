@@ -62,7 +62,7 @@ func (t *Task) StartDeadline() (at time.Time, limit time.Duration) {
 
 // ownStartDeadline is StartDeadline for a limit that does not begin before a time.
 func (t *Task) ownStartDeadline(earliest time.Time) (at time.Time, limit time.Duration) {
-	c, state, since := condition.Of(t.Task), t.Status.State, task.Since(t.Task)
+	c, since := condition.Of(t.Task), task.Since(t.Task)
 	waitsForOthers := t.StopsUntil().After(t.s.Now) || t.WaitsForVolume()
 	if waitsForOthers || c.Excused() {
 		return time.Time{}, 0
@@ -71,11 +71,11 @@ func (t *Task) ownStartDeadline(earliest time.Time) (at time.Time, limit time.Du
 	switch {
 	case task.FindsNoNode(t.Task):
 		limit = task.PendingLimit
-	case state == api.TaskStatePreparing && c.Cause == condition.GettingImage:
+	case t.Status.State == api.TaskStatePreparing && c.Cause == condition.GettingImage:
 		begin, limit = loop.Later(begin, since), task.PrepareLimit
-	case state < api.TaskStateReady:
+	case !task.Prepared(t.Task):
 		limit = task.PrepareLimit
-	case state == api.TaskStateReady && t.DesiredState < api.TaskStateRunning:
+	case t.Reported == Pending && task.ToldToWait(t.Task):
 		return time.Time{}, 0
 	case t.Reported == Pending:
 		begin, limit = loop.Later(begin, since), task.PrepareLimit

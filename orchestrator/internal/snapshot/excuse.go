@@ -121,7 +121,7 @@ func (s *Snapshot) jobEndsAt(limit time.Time) (at time.Time) {
 		if t.Completed() {
 			at = loop.Later(at, task.Since(t.Task))
 		}
-		mayRun := t.Reported != Ended && t.DesiredState <= api.TaskStateCompleted
+		mayRun := t.Reported != Ended && !task.Canceled(t.Task)
 		if mayRun && !task.FindsNoNode(t.Task) && len(s.Held) == 0 {
 			return limit
 		}

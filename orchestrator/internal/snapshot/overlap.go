@@ -86,7 +86,7 @@ func SharesData(successor, other *Task) bool {
 // MayResume reports whether a task that was replaced is needed after all, and can do no harm beside its successors.
 func MayResume(t *Task) bool {
 	s := t.s
-	if _, top := s.Relied(); top > Silent || !t.Serves() || t.HeldBack() {
+	if _, top := s.Relied(); top > Silent || t.Reported != Serving || t.HeldBack() {
 		return false
 	}
 	mustLeave := t.Node == nil || t.Node.Spec.Availability == api.NodeAvailabilityDrain || t.Has(cause.Misplaced)

@@ -28,7 +28,7 @@ func (s *Snapshot) findInWaves() bool {
 		return false
 	}
 	proven := slices.ContainsFunc(s.Progress(), func(p *Progress) bool {
-		return s.began(p) && p.New.State.Rollout.Proven() && p.New.Serves()
+		return s.began(p) && p.New.State.Rollout.Proven() && p.New.Reported == Serving
 	})
 	// The tasks that an automatic rollback stops are not worth keeping.
 	return proven || s.Rollout.Trigger == rolloutstate.Automatic && s.returnsToCompleted()
@@ -94,7 +94,7 @@ func (t *Task) LacksPortOf(others List) bool {
 		return false
 	}
 	return others.Any(func(o *Task) bool {
-		if !o.Serves() {
+		if o.Reported != Serving {
 			return false
 		}
 		alsoClosed := condition.Of(o.Task).Ports.Set()

@@ -101,7 +101,11 @@ func (sl *Slot) Concluded() bool { return sl.Tasks.Any(concludesRollout) }
 func (sl *Slot) HasCompleted() bool {
 	return !sl.s.Canaries.Holds && sl.Tasks.Any(func(t *Task) bool {
 		ranOnce := t.Completed() && t.State.Rollout.Proven()
-		return ranOnce && concludesRollout(t) && !t.HasOlderSpec() && !mayBeBrokenServer(t)
+		if !ranOnce || !concludesRollout(t) || t.HasOlderSpec() {
+			return false
+		}
+		// A server may have failed to stay in the foreground. Stopping its predecessor would be an outage.
+		return !t.MayBeServer() || !sl.Live.Runs()
 	})
 }
 
@@ -110,10 +114,6 @@ func (t *Task) MayBeServer() bool {
 	meantToLast := !facts.TaskMayComplete(t.Task) || facts.Lasted(t.Task)
 	return restart.PolicyOf(t.Task).Condition == api.RestartOnFailure && meantToLast
 }
-
-// mayBeBrokenServer reports whether a completed task may be a server that failed to stay in the foreground, while its
-// predecessor runs. Stopping that would be an outage.
-func mayBeBrokenServer(t *Task) bool { return t.MayBeServer() && t.Slot.Live.Runs() }
 
 // concludesRollout reports whether a task gets no successor, and its outcome is that of the present rollout.
 func concludesRollout(t *Task) bool {

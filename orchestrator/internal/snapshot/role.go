@@ -70,7 +70,9 @@ var departures = [...]struct {
 	{cause.Ineligible, isIneligible},
 }
 
-func reportedRole(t *Task) Role {
+// ReportedRole returns Task.Reported, also for a task of another service.
+func ReportedRole(stored *api.Task) Role {
+	t := &Task{Task: stored}
 	for _, row := range roles {
 		if row.byStatus && row.applies(t) {
 			return row.role

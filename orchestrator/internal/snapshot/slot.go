@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/moby/swarmkit/v2/api"
-
 	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/specs"
 	"satld/orchestrator/internal/task"
@@ -111,7 +109,7 @@ func (s *Snapshot) sortIntoSlots() {
 func (sl *Slot) add(t *Task) {
 	t.Slot = sl
 	switch {
-	case t.DesiredState >= api.TaskStateRemove:
+	case task.MarkedForRemoval(t.Task):
 		sl.Gone = append(sl.Gone, t)
 	case t.StandsIn():
 		sl.StandIns = append(sl.StandIns, t)

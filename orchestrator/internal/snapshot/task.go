@@ -44,11 +44,10 @@ type Task struct {
 var blankState taskstate.State
 
 func (s *Snapshot) wrap(stored *api.Task) Task {
-	t := Task{Task: stored, State: &blankState, Node: s.Nodes[stored.NodeID], Live: task.Live(stored), s: s}
+	t := Task{Task: stored, State: &blankState, Node: s.Nodes[stored.NodeID], Reported: ReportedRole(stored), Live: task.Live(stored), s: s}
 	if len(stored.Annotations.Labels) > 0 {
 		t.State = new(taskstate.Of(stored))
 	}
-	t.Reported = reportedRole(&t)
 	return t
 }
 
@@ -58,11 +57,11 @@ func (t *Task) Has(c cause.Cause) bool { return t.Causes.Has(c) }
 // Runs reports whether a task is RUNNING, with or without traffic.
 func (t *Task) Runs() bool { return t.Reported >= Withdrawn }
 
-// ComesUp reports whether a task has a node, and is not RUNNING yet.
-func (t *Task) ComesUp() bool { return task.Occupies(t.Task) && !t.Runs() }
-
 // Completed reports whether a task has exited with 0. Its role is Ended, as after a failure.
 func (t *Task) Completed() bool { return t.Status.State == api.TaskStateCompleted }
+
+// Failed reports whether a task has ended with an error after its node had accepted it.
+func (t *Task) Failed() bool { return t.Status.State == api.TaskStateFailed }
 
 // RanToItsEnd reports whether a task has completed, and is not restarted.
 func (t *Task) RanToItsEnd() bool { return t.Completed() && !task.RestartsCompleted(t.Task) }
@@ -70,12 +69,9 @@ func (t *Task) RanToItsEnd() bool { return t.Completed() && !task.RestartsComple
 // ToldToRun reports whether a task of a service was told to start, and not to stop. It may have any role.
 func (t *Task) ToldToRun() bool { return t.DesiredState == api.TaskStateRunning }
 
-// Serves reports whether a task gets traffic, according to its status.
-func (t *Task) Serves() bool { return t.Reported == Serving }
-
 // Sound reports whether a task serves, or would if it were not a canary.
 func (t *Task) Sound() bool {
-	return t.Serves() || t.Runs() && t.IsCanary() && condition.Of(t.Task).Traffic() == condition.Standby
+	return t.Reported == Serving || t.Runs() && t.IsCanary() && condition.Of(t.Task).Traffic() == condition.Standby
 }
 
 // Unproven reports whether a task comes from a rollout and is not proven yet.
@@ -97,7 +93,7 @@ func (t *Task) Absent() bool { return t.State.Absent && !task.ToldToStop(t.Task)
 
 // Stopping reports whether a task was told to stop and may still run. Nothing waits for a task whose node is down or gone.
 func (t *Task) Stopping() bool {
-	return task.ToldToStop(t.Task) && !task.Inert(t.Task) && t.Node != nil && !view.IsDown(t.Node)
+	return task.ToldToStop(t.Task) && task.Occupies(t.Task) && t.Node != nil && !view.IsDown(t.Node)
 }
 
 // MustFinish reports whether a task is an attempt that has not ended. Only the rules of jobs may stop it.
@@ -157,7 +153,7 @@ func (t *Task) AwaitsReport() bool {
 
 // MayHaveStarted reports whether a starting task, whose node exists, may have begun to serve since that last reported.
 func (t *Task) MayHaveStarted() bool {
-	if !t.ComesUp() || t.replacesAnother() {
+	if !task.Occupies(t.Task) || t.Runs() || t.replacesAnother() {
 		return false
 	}
 	return t.unreported() || t.Absent() || !t.Reachable()

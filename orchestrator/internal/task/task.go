@@ -63,22 +63,37 @@ func NewestFirst(a, b *api.Task) int {
 	return cmp.Or(CreatedAt(b).Compare(CreatedAt(a)), strings.Compare(b.ID, a.ID))
 }
 
+// A task is allocated, awaits the scheduler, is placed, is prepared, starts, runs and ends. Its role is Pending until it starts.
+
+// AwaitsScheduler reports whether a task has its addresses and volumes, but is not placed yet.
+func AwaitsScheduler(t *api.Task) bool { return t.Status.State == api.TaskStatePending }
+
+// Placed reports whether the scheduler has given a task to a node, or the task has ended.
+func Placed(t *api.Task) bool { return t.Status.State >= api.TaskStateAssigned }
+
+// Prepared reports whether the node of a task has all that its start needs, or the task has ended.
+func Prepared(t *api.Task) bool { return t.Status.State >= api.TaskStateReady }
+
 // Ended reports whether a task will never run again.
 func Ended(t *api.Task) bool { return t.Status.State > api.TaskStateRunning }
 
-// ToldToStop reports whether a task of a service should no longer run.
+// Occupies reports whether a node prepares or runs a task.
+func Occupies(t *api.Task) bool { return Placed(t) && !Ended(t) }
+
+// ToldToWait reports whether a task is to be prepared, but not to start yet.
+func ToldToWait(t *api.Task) bool { return t.DesiredState < api.TaskStateRunning }
+
+// ToldToStop reports whether a task of a service should no longer run. For one of a job, see Canceled.
 func ToldToStop(t *api.Task) bool { return t.DesiredState > api.TaskStateRunning }
+
+// Canceled is ToldToStop for any task. It is false for one of a job that was told to run to its end.
+func Canceled(t *api.Task) bool { return t.DesiredState > api.TaskStateCompleted }
+
+// MarkedForRemoval reports whether a task was told to stop, and is deleted once it has.
+func MarkedForRemoval(t *api.Task) bool { return t.DesiredState >= api.TaskStateRemove }
 
 // Live reports whether a task should run, whether or not it does, and is not absent.
 func Live(t *api.Task) bool { return !ToldToStop(t) && !liveness.Absent(t) }
-
-// Occupies reports whether a task of a service may have a container on its node.
-func Occupies(t *api.Task) bool {
-	return t.ServiceID != "" && t.Status.State >= api.TaskStateAssigned && !Ended(t)
-}
-
-// Inert reports whether no node runs or prepares a task.
-func Inert(t *api.Task) bool { return Ended(t) || t.Status.State < api.TaskStateAssigned }
 
 // StoppedByItself reports whether a task has ended, also on a signal from its node, and neither
 // the loss of its machine nor SwarmKit's constraint enforcer was the cause.
@@ -97,6 +112,19 @@ func EndedByItself(t *api.Task) bool {
 		return condition.Of(t).Cause != condition.Evicted
 	}
 	return false
+}
+
+// EndedByNode returns how its node has cut a task short, or "" if the task has failed by itself.
+func EndedByNode(t *api.Task) string {
+	switch {
+	case t.Status.State == api.TaskStateOrphaned:
+		return "its node was lost, so its result is unknown"
+	case t.Status.State == api.TaskStateShutdown:
+		return "its node has stopped it"
+	case !EndedByItself(t):
+		return cmp.Or(t.Status.Err, condition.TextMachineRestarted)
+	}
+	return ""
 }
 
 // Served reports whether a task that has ended by itself was RUNNING before, so that it had passed its probe.
@@ -142,13 +170,11 @@ func End(t *api.Task) taskstate.End {
 }
 
 // FindsNoNode reports whether the allocator or the scheduler has said why it cannot place a task.
-func FindsNoNode(t *api.Task) bool {
-	return t.Status.State < api.TaskStateAssigned && t.Status.Err != ""
-}
+func FindsNoNode(t *api.Task) bool { return !Placed(t) && t.Status.Err != "" }
 
 // PendingFor reports whether the scheduler finds no node for a task, for one of some reasons among others.
 func PendingFor(t *api.Task, kinds taskstate.Refusals) bool {
-	return t.Status.State == api.TaskStatePending && taskstate.Of(t).Placement.Refusals.Has(kinds)
+	return AwaitsScheduler(t) && taskstate.Of(t).Placement.Refusals.Has(kinds)
 }
 
 // LacksRoom reports whether other tasks have what a task needs to get a node.

@@ -104,7 +104,7 @@ func outlasting(tx store.ReadTx, service *api.Service, tasks []*api.Task) []*api
 // Runs reports whether a task of a service runs, and is not about to end with its machine.
 func Runs(v View) bool {
 	return slices.ContainsFunc(v.Tasks, func(t *api.Task) bool {
-		return t.Status.State == api.TaskStateRunning && t.DesiredState != api.TaskStateRemove && !swarmspec.ShutsDown(v.Nodes[t.NodeID])
+		return t.Status.State == api.TaskStateRunning && !task.MarkedForRemoval(t) && !swarmspec.ShutsDown(v.Nodes[t.NodeID])
 	})
 }
 
@@ -137,7 +137,7 @@ func NeverStarted(v View, after string) bool {
 		return true
 	}
 	return !slices.ContainsFunc(v.Tasks, func(t *api.Task) bool {
-		return t.DesiredState < api.TaskStateRemove && !slices.Contains(taskstate.Of(t).Awaits, after)
+		return !task.MarkedForRemoval(t) && !slices.Contains(taskstate.Of(t).Awaits, after)
 	})
 }
 
