@@ -13,6 +13,7 @@ import (
 	"satld/internal/model/advisory"
 	"satld/internal/model/condition"
 	"satld/internal/model/traits"
+	"satld/orchestrator/task"
 )
 
 func withAdvisory(f advisory.Finding, d advisory.Doubt) condition.Condition {
@@ -53,7 +54,7 @@ func TestHealthLabelJudgesUpdates(t *testing.T) {
 					if change != nil { // the task still runs, and may write
 						want = api.UpdateStatus_PAUSED
 					}
-					s.expectEnd(2*StartLimit, want)
+					s.expectEnd(2*task.StartLimit, want)
 					if why := s.service().UpdateStatus.Message; !strings.Contains(why, c.why) {
 						t.Errorf("%s\n%s", why, s.dump())
 					}
@@ -101,6 +102,6 @@ func TestCanaryOwesAnAnswer(t *testing.T) {
 		if s.promote() == nil {
 			t.Error("it was promoted")
 		}
-		s.expectEnd(2*StartLimit, updateRollsBack)
+		s.expectEnd(2*task.StartLimit, updateRollsBack)
 	})
 }

@@ -16,7 +16,7 @@ import (
 	"satld/internal/store/storepeek"
 	"satld/internal/util/loop"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // A look reads a whole service, and each task causes several events on its way to RUNNING. So looks after

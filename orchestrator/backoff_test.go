@@ -12,6 +12,7 @@ import (
 	"satld/internal/model/facts"
 	"satld/internal/model/restart"
 	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/task"
 )
 
 // labels returns a change that sets labels of the service, given as names and values.
@@ -108,7 +109,7 @@ func TestExcusedFailuresFailNoRollout(t *testing.T) {
 		s.awaitServing("v2", 1)
 		x := s.servingOf("v2")[0]
 		s.reportMessage(x, "withdrawn: unhealthy: 2/2 probes failed"+excuse)
-		time.Sleep(3 * WithdrawnLimit)
+		time.Sleep(3 * task.WithdrawnLimit)
 		if s.status() != "UPDATING" || s.images("v1") != 2 {
 			t.Fatalf("the rollout did not wait:\n%s", s.dump())
 		}

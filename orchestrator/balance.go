@@ -16,7 +16,7 @@ import (
 	"satld/orchestrator/internal/placement"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 

@@ -11,7 +11,7 @@ import (
 	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // planClock moves timestamps that lie in the future back to now. They were

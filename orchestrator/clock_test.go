@@ -14,6 +14,7 @@ import (
 	"satld/internal/model/restart"
 	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 
@@ -149,7 +150,7 @@ func TestTimesInTheFuture(t *testing.T) {
 	}
 	for _, x := range v.Tasks {
 		created := epoch.Sub(createdAt(x))
-		if created < 0 || created > 2 || !Since(x).Equal(epoch) || label(x, taskstate.LabelGranted) != formatTime(epoch) || label(x, taskstate.LabelStopped) != formatTime(epoch) ||
+		if created < 0 || created > 2 || !task.Since(x).Equal(epoch) || label(x, taskstate.LabelGranted) != formatTime(epoch) || label(x, taskstate.LabelStopped) != formatTime(epoch) ||
 			label(x, restart.LabelTimes) != formatTimes([]time.Time{epoch.Add(-time.Second), epoch}) {
 			t.Errorf("%s: a time is still in the future; created %v ago: %+v", x.ID, created, x)
 		}

@@ -26,7 +26,7 @@
 // # Where each rule is
 //
 //	whether the service can rely on a task      the table roles in internal/snapshot/role.go
-//	what a role leaves open, such as Prepared   internal/task, and the methods in internal/snapshot/task.go
+//	what a role leaves open, such as Prepared   package task, and the methods in internal/snapshot/task.go
 //	the causes for which a task has to go       the table departures in internal/snapshot/role.go
 //	a cause, and how its replacements differ    the table in internal/cause/cause.go: kind of successor, overlap, window
 //	what each rule for an overlap means         internal/snapshot/overlap.go

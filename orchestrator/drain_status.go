@@ -19,8 +19,8 @@ import (
 	"satld/orchestrator/internal/guard"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/task"
 )
 
 // DrainStep is how far a task has come in leaving a draining node.
@@ -76,7 +76,7 @@ func (d *Drain) add(s *snapshot.Snapshot, nodeID string) {
 		if !task.Occupies(t.Task) {
 			continue
 		}
-		row := DrainTask{ID: t.ID, Name: Name(t.Task), Step: DrainStopping}
+		row := DrainTask{ID: t.ID, Name: task.Name(t.Task), Step: DrainStopping}
 		if t.Has(cause.Drain) && !task.Canceled(t.Task) {
 			row.Step, row.Detail = drainStep(s, t)
 			if refusal := guard.Ask(s, t, cause.Drain); refusal != nil && refusal.AwaitedMembers != "" {
@@ -99,7 +99,7 @@ func (d *Drain) add(s *snapshot.Snapshot, nodeID string) {
 		if q := s.Quorum(); q.Lost() && !q.Stale {
 			detail = "no majority of the members serves, and " + detail
 		}
-		d.Vacant = append(d.Vacant, DrainTask{ID: t.ID, Name: Name(t.Task), Step: DrainVacant, Detail: detail})
+		d.Vacant = append(d.Vacant, DrainTask{ID: t.ID, Name: task.Name(t.Task), Step: DrainVacant, Detail: detail})
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"satld/internal/model/depends"
 	"satld/internal/model/preset"
 	"satld/internal/store/storepeek"
+	"satld/orchestrator/task"
 )
 
 type specChange = func(*api.ServiceSpec)
@@ -70,7 +71,7 @@ func (s *sim) deployOther(name, image string, changes ...specChange) {
 func (s *sim) scriptRelease(web func(starts time.Time) script, others map[string]script) {
 	s.setScript(func(t *api.Task) script {
 		if imageOf(t) == "v2" {
-			return web(StartedAt(t))
+			return web(task.StartedAt(t))
 		}
 		return others[imageOf(t)]
 	})
@@ -203,10 +204,10 @@ func TestExcuseEnds(t *testing.T) {
 		"job fails":             {deploy: other("crashes", asJob)},
 		"migration ends":        {deploy: other("migrates", onFailure), excused: 2 * time.Minute},
 		"database starts":       {deploy: other("starts", withProbe), excused: time.Minute},
-		"database has no node":  {deploy: other("serves", constrained("node.labels.a==b")), excused: PendingLimit},
+		"database has no node":  {deploy: other("serves", constrained("node.labels.a==b")), excused: task.PendingLimit},
 		"database never passes": {deploy: other("never passes", withProbe), excused: StartWait(&api.Task{Spec: simSpec(1, withProbe).Task})},
 		"no probe":              {deploy: other("serves", withPreset, onFailure), excused: 30 * time.Second},
-		"does not listen yet":   {deploy: listensNowhere(other("serves", withPreset)), excused: StartLimit},
+		"does not listen yet":   {deploy: listensNowhere(other("serves", withPreset)), excused: task.StartLimit},
 		"new worker":            {deploy: listensNowhere(other("serves", withPreset, onFailure)), excused: 10 * time.Minute},
 		"updated worker":        {before: other("serves", onFailure), deploy: other("works", onFailure), excused: 30 * time.Second},
 		"migration hangs":       {before: other("quick", onFailure), deploy: other("serves", onFailure), excused: time.Hour},

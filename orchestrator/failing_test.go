@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/taskstate"
+	"satld/orchestrator/task"
 )
 
 func TestFailingSince(t *testing.T) {
@@ -22,18 +23,18 @@ func TestFailingSince(t *testing.T) {
 		"the first failure of a task that served": {false, "started", time.Second, epoch.Add(time.Second)},
 		"the first task never served":             {false, "starting", time.Second, created},
 		"a successor never served":                {true, "starting", time.Hour, earlier},
-		"a successor served briefly":              {true, "started", StableAfter - 1, earlier},
-		"a successor was stable":                  {true, "started", StableAfter, epoch.Add(StableAfter)},
+		"a successor served briefly":              {true, "started", task.StableAfter - 1, earlier},
+		"a successor was stable":                  {true, "started", task.StableAfter, epoch.Add(task.StableAfter)},
 	} {
-		task := &api.Task{
+		x := &api.Task{
 			Meta:   api.Meta{CreatedAt: timestamp(created)},
 			Status: api.TaskStatus{State: api.TaskStateFailed, Message: c.message, Timestamp: timestamp(epoch.Add(c.lived))},
 		}
 		if c.inherited {
-			setLabel(task, taskstate.LabelFailing, formatTime(earlier))
-			setLabel(task, taskstate.LabelDue, formatTime(epoch))
+			setLabel(x, taskstate.LabelFailing, formatTime(earlier))
+			setLabel(x, taskstate.LabelDue, formatTime(epoch))
 		}
-		if got := FailingSince(task); !got.Equal(c.want) {
+		if got := task.FailingSince(x); !got.Equal(c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
@@ -48,7 +49,7 @@ func TestCrashLoopKeepsItsBeginning(t *testing.T) {
 		s.await(time.Hour, "10 failures", func() bool { return s.watch.made(1) > 10 })
 		s.newLeader()
 		s.await(time.Hour, "20 failures", func() bool { return s.watch.made(1) > 20 })
-		if got := FailingSince(s.last()); got.Sub(begun).Abs() > 5*time.Second {
+		if got := task.FailingSince(s.last()); got.Sub(begun).Abs() > 5*time.Second {
 			t.Errorf("failing since %v, want about %v", got, begun)
 		}
 	})

@@ -13,6 +13,7 @@ import (
 	"satld/internal/model/rolloutstate"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/task"
 )
 
 func (s *sim) stopContainer(t *api.Task) { s.reportMessage(t, reason.ContainerStopped.String()) }
@@ -51,11 +52,11 @@ func TestHeldTaskPausesItsUpdate(t *testing.T) {
 	simulateDrain(t, 1, rollsBack, func(s *sim) {
 		s.image("v2")
 		s.awaitServing("v2", 1)
-		task := s.serving()[0]
-		s.stopContainer(task)
-		s.await(2*WithdrawnLimit, "the update is paused", func() bool { return rolloutstate.Of(s.service().UpdateStatus).Phase == rolloutstate.Paused })
+		held := s.serving()[0]
+		s.stopContainer(held)
+		s.await(2*task.WithdrawnLimit, "the update is paused", func() bool { return rolloutstate.Of(s.service().UpdateStatus).Phase == rolloutstate.Paused })
 		time.Sleep(time.Hour)
-		if left := s.serving(); len(left) != 1 || left[0].ID != task.ID {
+		if left := s.serving(); len(left) != 1 || left[0].ID != held.ID {
 			s.t.Fatal("another task has started")
 		}
 	})

@@ -19,8 +19,8 @@ import (
 	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
-	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/task"
 )
 
 // Short names for what tests ask about a stored task.

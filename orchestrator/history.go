@@ -14,7 +14,7 @@ import (
 	"satld/internal/store/limits"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // This file deletes tasks. SwarmKit's reaper cannot be used for that: it also deletes the task that has a slot's
@@ -110,10 +110,10 @@ func historyOf(sl *snapshot.Slot, s *api.Service, now time.Time) snapshot.List {
 
 // mayFailAgain reports whether a task follows failures, and has yet to show that they are over.
 func mayFailAgain(t *snapshot.Task, now time.Time) bool {
-	if FailingSince(t.Task).IsZero() || t.Reported == snapshot.Ended || task.ToldToStop(t.Task) {
+	if task.FailingSince(t.Task).IsZero() || t.Reported == snapshot.Ended || task.ToldToStop(t.Task) {
 		return false
 	}
-	return !t.Runs() || now.Sub(StartedAt(t.Task)) < StableAfter
+	return !t.Runs() || now.Sub(task.StartedAt(t.Task)) < task.StableAfter
 }
 
 // retired reports whether a task does not run, never will, and is no result of a job's current run.

@@ -13,6 +13,7 @@ import (
 
 	"satld/internal/model/taskstate"
 	"satld/internal/store/limits"
+	"satld/orchestrator/task"
 )
 
 func TestPlanHistory(t *testing.T) {
@@ -85,16 +86,16 @@ func TestHistoryOfASlot(t *testing.T) {
 // Without the task that has failed, the status would call a crash loop healthy.
 func TestHistoryOfACrashLoop(t *testing.T) {
 	started := time.Unix(1e9, 0)
-	task := func(id string, at time.Time, state, desired api.TaskState) *api.Task {
+	made := func(id string, at time.Time, state, desired api.TaskState) *api.Task {
 		x := &api.Task{ID: id, Slot: 1, NodeID: "n", Status: api.TaskStatus{State: state, Timestamp: timestamp(at)}, DesiredState: desired, Meta: api.Meta{CreatedAt: timestamp(at)}}
 		return taskstate.With(x, func(state *taskstate.State) { state.Restart.FailingSince = started.Add(-time.Hour) })
 	}
 	v := View{Service: &api.Service{Spec: simSpec(1, nil)}, Cluster: &api.Cluster{}, Tasks: []*api.Task{
-		task("first", started.Add(-time.Minute), api.TaskStateFailed, api.TaskStateShutdown),
-		task("second", started.Add(-time.Second), api.TaskStateFailed, api.TaskStateShutdown),
-		task("third", started, api.TaskStateRunning, api.TaskStateRunning),
+		made("first", started.Add(-time.Minute), api.TaskStateFailed, api.TaskStateShutdown),
+		made("second", started.Add(-time.Second), api.TaskStateFailed, api.TaskStateShutdown),
+		made("third", started, api.TaskStateRunning, api.TaskStateRunning),
 	}}
-	for age, want := range map[time.Duration]string{time.Second: "[first]", StableAfter: "[second first]"} {
+	for age, want := range map[time.Duration]string{time.Second: "[first]", task.StableAfter: "[second first]"} {
 		if got := deletedBy(planHistory(map[string]View{"web": v}, limits.History().Bytes, started.Add(age))); got != want {
 			t.Errorf("after %v it deletes %s, want %s", age, got, want)
 		}

@@ -14,10 +14,11 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
 	"satld/internal/model/dockerlabel"
+	"satld/orchestrator/task"
 )
 
 // migrationTime is longer than the deadlines of rollouts and drains.
-const migrationTime = PrepareLimit + 3*time.Minute
+const migrationTime = task.PrepareLimit + 3*time.Minute
 
 var markMigration = labels(depends.LabelCompose, ".:service_completed_successfully:false")
 

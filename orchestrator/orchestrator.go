@@ -21,8 +21,8 @@ import (
 	"satld/internal/util/loop"
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/placement"
-	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/task"
 )
 
 const (

@@ -19,7 +19,7 @@ import (
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 	"satld/raft"
 )
 
@@ -242,7 +242,7 @@ func TestSince(t *testing.T) {
 		{-1, 11, 11},   // no time from the node
 		{-1, -1, -100}, // no time at all
 	} {
-		got := Since(&api.Task{Status: api.TaskStatus{Timestamp: at(c.own), AppliedAt: at(c.applied)}})
+		got := task.Since(&api.Task{Status: api.TaskStatus{Timestamp: at(c.own), AppliedAt: at(c.applied)}})
 		if c.want == -100 && !got.IsZero() || c.want >= 0 && !got.Equal(epoch.Add(time.Duration(c.want)*time.Second)) {
 			t.Errorf("%+v: got %v", c, got)
 		}
@@ -281,15 +281,15 @@ func TestStartLimit(t *testing.T) {
 		check *api.HealthConfig
 		want  time.Duration
 	}{
-		{nil, StartLimit},
-		{&api.HealthConfig{Test: []string{"NONE"}}, StartLimit},
-		{&api.HealthConfig{Test: []string{"CMD", "x"}}, StartLimit + 3*time.Minute},
-		{&api.HealthConfig{Test: []string{"CMD", "x"}, Interval: seconds(5), Timeout: seconds(3), Retries: 2, StartPeriod: seconds(40)}, StartLimit + 59*time.Second},
+		{nil, task.StartLimit},
+		{&api.HealthConfig{Test: []string{"NONE"}}, task.StartLimit},
+		{&api.HealthConfig{Test: []string{"CMD", "x"}}, task.StartLimit + 3*time.Minute},
+		{&api.HealthConfig{Test: []string{"CMD", "x"}, Interval: seconds(5), Timeout: seconds(3), Retries: 2, StartPeriod: seconds(40)}, task.StartLimit + 59*time.Second},
 		// The probe's own verdict comes later than StartPeriod plus retries
 		// cycles: the waits before it are longer than the interval, or a cycle
 		// lasts a long timeout.
-		{&api.HealthConfig{Test: []string{"CMD", "x"}, Interval: seconds(5), Timeout: seconds(30), Retries: 3, StartInterval: seconds(60)}, StartLimit + 270*time.Second},
-		{&api.HealthConfig{Test: []string{"CMD", "x"}, Interval: seconds(5), Timeout: seconds(120), Retries: 2, StartPeriod: seconds(10)}, StartLimit + (10+125+125+120)*time.Second},
+		{&api.HealthConfig{Test: []string{"CMD", "x"}, Interval: seconds(5), Timeout: seconds(30), Retries: 3, StartInterval: seconds(60)}, task.StartLimit + 270*time.Second},
+		{&api.HealthConfig{Test: []string{"CMD", "x"}, Interval: seconds(5), Timeout: seconds(120), Retries: 2, StartPeriod: seconds(10)}, task.StartLimit + (10+125+125+120)*time.Second},
 	} {
 		x := taskAt(1, "n1", api.TaskStateStarting, 0)
 		x.Spec.GetContainer().Healthcheck = c.check
@@ -306,7 +306,7 @@ func TestStartLimit(t *testing.T) {
 	}
 	x.Spec.GetContainer().Healthcheck, x.Spec.GetContainer().Labels = nil, map[string]string{"satl.health.inherit": "true"}
 	x.Status.Err = "starting: the HEALTHCHECK of its image may take up to 2h0m0s"
-	if got := task.StartBound(x); got != StartLimit+2*time.Hour {
+	if got := task.StartBound(x); got != task.StartLimit+2*time.Hour {
 		t.Errorf("limit %v, want the two hours that the node reports", got)
 	}
 }

@@ -10,13 +10,14 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/model/taskstate"
+	"satld/orchestrator/task"
 )
 
 // TestMayReplace checks the limit of satl.health.replace-parallelism, slot by
 // slot.
 func TestMayReplace(t *testing.T) {
 	run, dead := api.TaskStateRunning, api.TaskStateFailed
-	task := func(slot uint64, state api.TaskState, age time.Duration, labels ...string) *api.Task {
+	inSlot := func(slot uint64, state api.TaskState, age time.Duration, labels ...string) *api.Task {
 		x := taskAt(slot, "n1", state, age)
 		x.ID += "-" + age.String()
 		if ended(x) {
@@ -28,7 +29,7 @@ func TestMayReplace(t *testing.T) {
 		return x
 	}
 	granted := func(ago time.Duration) []string { return []string{taskstate.LabelGranted, formatTime(epoch.Add(-ago))} }
-	asks := task(1, run, time.Hour)
+	asks := inSlot(1, run, time.Hour)
 	for _, c := range []struct {
 		name       string
 		limit      string
@@ -36,26 +37,26 @@ func TestMayReplace(t *testing.T) {
 		may, grant bool
 	}{
 		{"no label", "", nil, true, false},
-		{"no limit", "0", []*api.Task{task(2, run, time.Hour, granted(time.Second)...)}, true, false},
-		{"no number", "some", []*api.Task{task(2, run, time.Hour, granted(time.Second)...)}, true, false},
+		{"no limit", "0", []*api.Task{inSlot(2, run, time.Hour, granted(time.Second)...)}, true, false},
+		{"no number", "some", []*api.Task{inSlot(2, run, time.Hour, granted(time.Second)...)}, true, false},
 		{"no other task", "1", nil, true, true},
-		{"others run", "1", []*api.Task{task(2, run, time.Hour), task(3, run, time.Hour)}, true, true},
-		{"another is granted and still runs", "1", []*api.Task{task(2, run, time.Hour, granted(time.Second)...)}, false, false},
-		{"another is granted, two may", "2", []*api.Task{task(2, run, time.Hour, granted(time.Second)...)}, true, true},
-		{"another was granted and recovered", "1", []*api.Task{task(2, run, time.Hour, granted(2*time.Minute)...)}, true, true},
-		{"another failed just now", "1", []*api.Task{task(2, dead, time.Hour, granted(time.Second)...)}, false, false},
-		{"another's successor waits", "1", []*api.Task{task(2, dead, time.Hour, granted(time.Second)...), task(2, api.TaskStateReady, time.Second)}, false, false},
-		{"another's successor starts", "1", []*api.Task{task(2, dead, time.Hour, granted(time.Minute)...), task(2, api.TaskStateStarting, 30*time.Second)}, false, false},
+		{"others run", "1", []*api.Task{inSlot(2, run, time.Hour), inSlot(3, run, time.Hour)}, true, true},
+		{"another is granted and still runs", "1", []*api.Task{inSlot(2, run, time.Hour, granted(time.Second)...)}, false, false},
+		{"another is granted, two may", "2", []*api.Task{inSlot(2, run, time.Hour, granted(time.Second)...)}, true, true},
+		{"another was granted and recovered", "1", []*api.Task{inSlot(2, run, time.Hour, granted(2*time.Minute)...)}, true, true},
+		{"another failed just now", "1", []*api.Task{inSlot(2, dead, time.Hour, granted(time.Second)...)}, false, false},
+		{"another's successor waits", "1", []*api.Task{inSlot(2, dead, time.Hour, granted(time.Second)...), inSlot(2, api.TaskStateReady, time.Second)}, false, false},
+		{"another's successor starts", "1", []*api.Task{inSlot(2, dead, time.Hour, granted(time.Minute)...), inSlot(2, api.TaskStateStarting, 30*time.Second)}, false, false},
 		{"another's successor is past its deadline", "1", []*api.Task{
-			task(2, dead, time.Hour, granted(time.Minute)...), task(2, api.TaskStateStarting, StartLimit+time.Second)}, true, true},
-		{"another's successor runs", "1", []*api.Task{task(2, dead, time.Hour, granted(time.Minute)...), task(2, run, time.Second)}, true, true},
-		{"another's budget is exhausted", "1", []*api.Task{task(2, dead, time.Hour, append(granted(time.Minute), taskstate.LabelExhausted, "1 attempt")...)}, true, true},
-		{"another is to have no successor", "1", []*api.Task{task(2, dead, time.Hour, append(granted(time.Minute), taskstate.LabelEnd, "none")...)}, true, true},
-		{"another, granted and told to stop, stops", "1", []*api.Task{stop(task(2, run, time.Hour, granted(time.Minute)...), epoch)}, false, false},
-		{"another is slow to stop", "1", []*api.Task{stop(task(2, run, time.Hour, granted(2*time.Minute)...), epoch)}, false, false},
+			inSlot(2, dead, time.Hour, granted(time.Minute)...), inSlot(2, api.TaskStateStarting, task.StartLimit+time.Second)}, true, true},
+		{"another's successor runs", "1", []*api.Task{inSlot(2, dead, time.Hour, granted(time.Minute)...), inSlot(2, run, time.Second)}, true, true},
+		{"another's budget is exhausted", "1", []*api.Task{inSlot(2, dead, time.Hour, append(granted(time.Minute), taskstate.LabelExhausted, "1 attempt")...)}, true, true},
+		{"another is to have no successor", "1", []*api.Task{inSlot(2, dead, time.Hour, append(granted(time.Minute), taskstate.LabelEnd, "none")...)}, true, true},
+		{"another, granted and told to stop, stops", "1", []*api.Task{stop(inSlot(2, run, time.Hour, granted(time.Minute)...), epoch)}, false, false},
+		{"another is slow to stop", "1", []*api.Task{stop(inSlot(2, run, time.Hour, granted(2*time.Minute)...), epoch)}, false, false},
 		{"another's successor is the last", "1", []*api.Task{
-			task(2, dead, time.Hour, granted(time.Minute)...), task(2, dead, time.Second, taskstate.LabelExhausted, "1 attempt")}, true, true},
-		{"another failed without asking", "1", []*api.Task{task(2, dead, time.Hour), task(2, api.TaskStateStarting, time.Second)}, true, true},
+			inSlot(2, dead, time.Hour, granted(time.Minute)...), inSlot(2, dead, time.Second, taskstate.LabelExhausted, "1 attempt")}, true, true},
+		{"another failed without asking", "1", []*api.Task{inSlot(2, dead, time.Hour), inSlot(2, api.TaskStateStarting, time.Second)}, true, true},
 	} {
 		v := View{Service: serviceOf(4), Nodes: upNodes("n1"), Tasks: append([]*api.Task{asks}, c.others...)}
 		if c.limit != "" {
@@ -68,8 +69,8 @@ func TestMayReplace(t *testing.T) {
 	// A task that is already stopping needs no permission, whichever slots are
 	// being replaced. Neither does a task whose service is gone, or one that is
 	// not ours.
-	busy := task(2, run, time.Hour, granted(time.Second)...)
-	for name, x := range map[string]*api.Task{"to stop": stop(asks, epoch), "ended": task(1, dead, time.Hour)} {
+	busy := inSlot(2, run, time.Hour, granted(time.Second)...)
+	for name, x := range map[string]*api.Task{"to stop": stop(asks, epoch), "ended": inSlot(1, dead, time.Hour)} {
 		v := View{Service: serviceOf(4), Nodes: upNodes("n1"), Tasks: []*api.Task{x, busy}}
 		v.Service.Spec.Annotations.Labels = map[string]string{healthcheck.LabelReplaceParallelism: "1"}
 		if may, grant := MayReplace(v, x.ID, epoch); !may || grant {
@@ -85,7 +86,7 @@ func TestMayReplace(t *testing.T) {
 		}
 	}
 	// A task that already has permission gets it again, without another write.
-	v := View{Service: serviceOf(4), Nodes: upNodes("n1"), Tasks: []*api.Task{task(1, run, time.Hour, granted(time.Second)...)}}
+	v := View{Service: serviceOf(4), Nodes: upNodes("n1"), Tasks: []*api.Task{inSlot(1, run, time.Hour, granted(time.Second)...)}}
 	v.Service.Spec.Annotations.Labels = map[string]string{healthcheck.LabelReplaceParallelism: "1"}
 	if may, grant := MayReplace(v, v.Tasks[0].ID, epoch); !may || grant {
 		t.Error(may, grant)

@@ -20,6 +20,7 @@ import (
 	"satld/internal/model/traits"
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 
@@ -162,7 +163,7 @@ func (s *sim) settledTask(spec api.ServiceSpec) *api.Task {
 
 // goalAtStop returns how far a successor has come when a task may stop, or never if that takes nearly a deadline.
 func (s *sim) goalAtStop(why cause.Cause, old *api.Task) goal {
-	for end := time.Now().Add(PendingLimit - 10*time.Second); time.Now().Before(end); time.Sleep(250 * time.Millisecond) {
+	for end := time.Now().Add(task.PendingLimit - 10*time.Second); time.Now().Before(end); time.Sleep(250 * time.Millisecond) {
 		synctest.Wait()
 		tasks := s.tasks()
 		now := firstOf(tasks, func(t *api.Task) bool { return t.ID == old.ID })
@@ -170,7 +171,7 @@ func (s *sim) goalAtStop(why cause.Cause, old *api.Task) goal {
 		if !permitted && !toldToStop(now) {
 			continue
 		}
-		next := firstOf(tasks, func(t *api.Task) bool { return t.Slot == old.Slot && createdAt(t).After(Since(old)) })
+		next := firstOf(tasks, func(t *api.Task) bool { return t.Slot == old.Slot && createdAt(t).After(task.Since(old)) })
 		switch {
 		case next == nil || !occupies(next):
 			return anyway
@@ -244,7 +245,7 @@ func TestSuccessorIsPreparedInPlace(t *testing.T) {
 				}
 				s.watch.reset()
 				s.image("v2")
-				s.await(PendingLimit, "the update completes", func() bool { return s.status() == "COMPLETED" })
+				s.await(task.PendingLimit, "the update completes", func() bool { return s.status() == "COMPLETED" })
 				s.awaitServing("v2", len(before))
 				s.wantFewest(len(before) - 1)
 				if most := s.watch.most(); most > len(before) {

@@ -16,8 +16,8 @@ import (
 	"satld/orchestrator/internal/guard"
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
-	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 

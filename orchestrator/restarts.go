@@ -20,7 +20,7 @@ import (
 	"satld/orchestrator/internal/rollout"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // planRestarts gives each task that ended or lost its node one successor, and starts successors when they are due.

@@ -14,7 +14,7 @@ import (
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 func TestRoles(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 	"satld/internal/model/restart"
+	"satld/orchestrator/task"
 )
 
 const (
@@ -84,7 +85,7 @@ func TestReleaseNeedsPasses(t *testing.T) {
 				t.Fatalf("an old task was stopped:\n%s", s.dump())
 			}
 			if !passes {
-				s.expectEnd(WithdrawnLimit, updateRollsBack)
+				s.expectEnd(task.WithdrawnLimit, updateRollsBack)
 				return
 			}
 			s.reportCondition(first, condition.Condition{Overload: condition.ProbeTimesOut})
@@ -96,7 +97,7 @@ func TestReleaseNeedsPasses(t *testing.T) {
 func TestFlappingReleaseEnds(t *testing.T) {
 	simulate(t, 1, func(s *sim) {
 		first := s.beginRelease(presetSpec(1))
-		for end := time.Now().Add(2 * WithdrawnLimit); s.status() == "UPDATING" && time.Now().Before(end); {
+		for end := time.Now().Add(2 * task.WithdrawnLimit); s.status() == "UPDATING" && time.Now().Before(end); {
 			for _, verdict := range []condition.Verdict{condition.Passing, condition.Failing} {
 				s.reportCondition(first, condition.Condition{Readiness: verdict})
 				time.Sleep(10 * time.Second)
@@ -140,7 +141,7 @@ func TestEarlierTasksStayWatched(t *testing.T) {
 					s.reportCondition(first, report)
 					time.Sleep(30 * time.Second)
 				}
-				s.expectEnd(WithdrawnLimit, c.want)
+				s.expectEnd(task.WithdrawnLimit, c.want)
 				if c.want == updateRollsBack {
 					s.await(time.Second, "only v1 serves", func() bool { return s.images("v1") == 2 && s.images("v2") == 0 })
 				}

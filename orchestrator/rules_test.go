@@ -15,7 +15,7 @@ import (
 	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // stoppingTask returns a task that was ordered to stop some time ago and has not ended.
@@ -88,33 +88,33 @@ func TestDeadlineRunsFromTheStop(t *testing.T) {
 	before.Status = api.TaskStatus{State: api.TaskStateShutdown, Timestamp: timestamp(epoch.Add(-10 * time.Second))}
 	next := taskAt(1, "n1", api.TaskStatePreparing, 2*time.Minute)
 	s := snapshot.New(View{Service: serviceOf(1), Tasks: []*api.Task{next, before}, Nodes: upNodes("n1")}, epoch)
-	if at, limit := s.Tasks[0].StartDeadline(); limit != PrepareLimit || at.Sub(epoch) != PrepareLimit-10*time.Second {
+	if at, limit := s.Tasks[0].StartDeadline(); limit != task.PrepareLimit || at.Sub(epoch) != task.PrepareLimit-10*time.Second {
 		t.Errorf("the deadline is %v from now, the limit is %v", at.Sub(epoch), limit)
 	}
 	// A predecessor that ended by itself does not extend the deadline.
 	setLabel(before, taskstate.LabelStopped, formatTime(epoch.Add(-10*time.Second)))
 	s = snapshot.New(s.View, epoch)
-	if at, _ := s.Tasks[0].StartDeadline(); at.Sub(epoch) != PrepareLimit-2*time.Minute {
+	if at, _ := s.Tasks[0].StartDeadline(); at.Sub(epoch) != task.PrepareLimit-2*time.Minute {
 		t.Errorf("the deadline is %v from now, after a task that was not waited for", at.Sub(epoch))
 	}
 }
 
 // A new leader does not judge a start by a status from before a power cut.
 func TestDeadlineAfterElection(t *testing.T) {
-	task := taskAt(1, "n1", api.TaskStateStarting, time.Hour)
-	s := snapshot.New(View{Service: serviceOf(1), Tasks: []*api.Task{task}, Nodes: upNodes("n1"), Elected: epoch.Add(-time.Second)}, epoch)
-	if at, _ := s.Tasks[0].StartDeadline(); at.Sub(epoch) != StartLimit-time.Second {
+	x := taskAt(1, "n1", api.TaskStateStarting, time.Hour)
+	s := snapshot.New(View{Service: serviceOf(1), Tasks: []*api.Task{x}, Nodes: upNodes("n1"), Elected: epoch.Add(-time.Second)}, epoch)
+	if at, _ := s.Tasks[0].StartDeadline(); at.Sub(epoch) != task.StartLimit-time.Second {
 		t.Errorf("the deadline is %v from now", at.Sub(epoch))
 	}
 }
 
 // A pull may take longer than PrepareLimit while its node reports that it goes on.
 func TestDeadlineFollowsThePull(t *testing.T) {
-	task := taskAt(1, "n1", api.TaskStatePreparing, time.Hour)
-	task.Status.Timestamp = timestamp(epoch.Add(-time.Minute))
-	for text, want := range map[string]time.Duration{"": PrepareLimit - time.Hour, "still getting the image after 59m0s": PrepareLimit - time.Minute} {
-		task.Status.Err = text
-		s := snapshot.New(View{Service: serviceOf(1), Tasks: []*api.Task{task}, Nodes: upNodes("n1")}, epoch)
+	x := taskAt(1, "n1", api.TaskStatePreparing, time.Hour)
+	x.Status.Timestamp = timestamp(epoch.Add(-time.Minute))
+	for text, want := range map[string]time.Duration{"": task.PrepareLimit - time.Hour, "still getting the image after 59m0s": task.PrepareLimit - time.Minute} {
+		x.Status.Err = text
+		s := snapshot.New(View{Service: serviceOf(1), Tasks: []*api.Task{x}, Nodes: upNodes("n1")}, epoch)
 		if at, _ := s.Tasks[0].StartDeadline(); at.Sub(epoch) != want {
 			t.Errorf("%q: the deadline is %v from now, want %v", text, at.Sub(epoch), want)
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/taskstate"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // No time passes in this test: every task is placed without a wait.

@@ -15,8 +15,8 @@ import (
 	"satld/internal/store/storepeek"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 

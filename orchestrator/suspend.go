@@ -12,8 +12,8 @@ import (
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
-	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/task"
 )
 
 // `satl compose stop` suspends the tasks of a service: their nodes stop the containers, and keep them with their files and

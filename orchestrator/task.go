@@ -20,35 +20,11 @@ import (
 	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 
 // This file has what other packages read from a task, and what the allocator adds to one.
-
-// StableAfter is how long a task must run after failures for its slot to have recovered.
-const StableAfter = task.StableAfter
-
-// Name returns the name of a task for messages: "shop_db.1", or the service's name if that is global.
-func Name(t *api.Task) string { return task.Name(t) }
-
-// Since returns when a task reached its present status.
-func Since(t *api.Task) time.Time { return task.Since(t) }
-
-// StartedAt returns when a task was due to start. Unlike Since, it stays when the daemon of its node restarts.
-func StartedAt(t *api.Task) time.Time { return task.StartedAt(t) }
-
-// EndedByItself reports whether a task has failed or completed, and neither its node nor the cluster was the cause.
-func EndedByItself(t *api.Task) bool { return task.EndedByItself(t) }
-
-// Served reports whether a task that has ended by itself had passed its probe.
-func Served(t *api.Task) bool { return task.Served(t) }
-
-// FailingSince returns when the series of failures began that a task ends or follows, or zero.
-func FailingSince(t *api.Task) time.Time { return task.FailingSince(t) }
-
-// RestartsCompleted reports whether a task's policy replaces it even after exit code 0.
-func RestartsCompleted(t *api.Task) bool { return task.RestartsCompleted(t) }
 
 // SpecVersion returns the version of the service's spec that a task was made from, or nil.
 func SpecVersion(t *api.Task) *api.Version { return specs.VersionOf(t, new(taskstate.Of(t))) }
@@ -166,14 +142,6 @@ func VolumeWait(t *api.Task) (name, reason string) {
 	return volume.Name, reason
 }
 
-// Limits of a start, after which a new task counts as failed. See docs/reference/health/rollouts.md.
-const (
-	PendingLimit   = task.PendingLimit   // for a node or a port
-	PrepareLimit   = task.PrepareLimit   // for its image and its container
-	StartLimit     = task.StartLimit     // for the start itself, without the time that its probe needs
-	WithdrawnLimit = task.WithdrawnLimit // while it is unhealthy after it has passed
-)
-
 // LabelOverdue is the label of a job with the time after which a task that still runs is a problem.
 const LabelOverdue = "satl.job.overdue-after"
 
@@ -204,18 +172,15 @@ func StartWait(t *api.Task) time.Duration {
 	if p.Ready != nil {
 		wait = max(wait, p.Ready.StartTimeout)
 	}
-	return StartLimit + wait
+	return task.StartLimit + wait
 }
-
-// LacksAnswerSince returns since when a task has not answered the health label of its image.
-func LacksAnswerSince(t *api.Task) time.Time { return task.LacksAnswerSince(t) }
 
 // StopWait returns how long the stop of a task may take.
 func StopWait(t *api.Task) time.Duration {
 	if bound := task.StopBound(t); bound < longestWait {
 		return bound
 	}
-	return PrepareLimit // it is never killed
+	return task.PrepareLimit // it is never killed
 }
 
 // WatchWait returns how long a service's rollout may watch tasks that serve. Canaries may need a second attempt.

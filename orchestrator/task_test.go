@@ -10,7 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // A successor waits for all that comes before the old task's end, so that the two never run together.

@@ -16,7 +16,7 @@ import (
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // Only its node stops an unhealthy task, after it has asked MayReplace. With the preset, planRelief first gives the task a stand-in.

@@ -20,8 +20,8 @@ import (
 	"satld/orchestrator/internal/rollout"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 
@@ -117,7 +117,7 @@ func (u update) needsRetry(sl *snapshot.Slot) bool {
 	if own.Final() {
 		return true
 	}
-	failing := t.Reported != snapshot.Serving && !FailingSince(t.Task).IsZero()
+	failing := t.Reported != snapshot.Serving && !task.FailingSince(t.Task).IsZero()
 	return failing && !u.Rollout.Active()
 }
 

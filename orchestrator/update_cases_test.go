@@ -10,6 +10,8 @@ import (
 
 	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/orchestrator/task"
 )
 
 // Cases of testdata/cases/update.yaml that have no table, and related rules.
@@ -38,14 +40,14 @@ func TestUpdate5(t *testing.T) {
 			"image cannot be pulled, and no error is reported",
 			func(*api.Task) script { return script{prepare: time.Hour * 24} },
 			func(*api.ServiceSpec) {},
-			[2]time.Duration{PrepareLimit, PrepareLimit + 5*time.Second},
+			[2]time.Duration{task.PrepareLimit, task.PrepareLimit + 5*time.Second},
 			"still preparing after 10m",
 		},
 		{
 			"check hangs",
 			func(*api.Task) script { return script{start: -1, lives: 0} },
 			func(spec *api.ServiceSpec) { spec.Task.GetContainer().Healthcheck = check(5, 3, 3600) },
-			[2]time.Duration{time.Hour + 16*time.Second, time.Hour + StartLimit + 25*time.Second},
+			[2]time.Duration{time.Hour + 16*time.Second, time.Hour + task.StartLimit + 25*time.Second},
 			"still starting after 1h1m19s",
 		},
 		{
@@ -54,7 +56,7 @@ func TestUpdate5(t *testing.T) {
 			func(spec *api.ServiceSpec) {
 				spec.Task.Resources = &api.ResourceRequirements{Reservations: &api.Resources{MemoryBytes: 1 << 50}}
 			},
-			[2]time.Duration{PendingLimit, PendingLimit + 5*time.Second},
+			[2]time.Duration{task.PendingLimit, task.PendingLimit + 5*time.Second},
 			"no suitable node (insufficient resources on 1 node)",
 		},
 		{
@@ -63,7 +65,7 @@ func TestUpdate5(t *testing.T) {
 			func(spec *api.ServiceSpec) {
 				spec.Task.Placement = &api.Placement{Constraints: []string{"node.labels.disk==fast"}}
 			},
-			[2]time.Duration{PendingLimit, PendingLimit + 5*time.Second},
+			[2]time.Duration{task.PendingLimit, task.PendingLimit + 5*time.Second},
 			"no suitable node (scheduling constraints not satisfied on 1 node)",
 		},
 	} {

@@ -14,7 +14,7 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/facts"
 	"satld/internal/model/taskstate"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 const presetWindow = 15 * time.Second
@@ -244,7 +244,7 @@ func TestOldTaskStaysUntilItsSuccessorListens(t *testing.T) {
 		after     time.Duration
 	}{
 		"without a probe":       {accepting, deaf, updateRollsBack, task.ListenLimit},
-		"probe on another port": {accepting, runsWith(condition.Condition{Accepts: true, Ports: closed}), updateRollsBack, StartLimit},
+		"probe on another port": {accepting, runsWith(condition.Condition{Accepts: true, Ports: closed}), updateRollsBack, task.StartLimit},
 		"it was never open":     {deaf, deaf, updateCompletes, presetWindow},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
 	"satld/network"
-	"satld/orchestrator"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 
@@ -50,7 +50,7 @@ func GrantAddress(s *store.MemoryStore, nodeID string, in Attachment) error {
 // holderOf names the task, container or node that has an address of a pool, or returns "".
 func holderOf(tx store.ReadTx, pool *addressPool, addr netip.Addr) string {
 	if tasks := pool.holders[addr]; len(tasks) > 0 {
-		return "task " + orchestrator.Name(tasks[0])
+		return "task " + task.Name(tasks[0])
 	}
 	for node := range storepeek.EachNode(tx) {
 		for _, at := range node.Attachments {

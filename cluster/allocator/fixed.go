@@ -16,6 +16,7 @@ import (
 	"satld/internal/store/records"
 	"satld/network"
 	"satld/orchestrator"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 
@@ -140,7 +141,7 @@ func (p *volumePlacer) otherUser(a *addressPool, wanted fixedaddr.Addresses, t *
 
 // userName names a task that has an address, with what to do if its node is down.
 func (p *volumePlacer) userName(t *api.Task) string {
-	name := "task " + orchestrator.Name(t)
+	name := "task " + task.Name(t)
 	if n := p.nodes[t.NodeID]; n != nil && n.Status.State == api.NodeStatus_DOWN {
 		return fmt.Sprintf("%s on node %s, which %s", name, p.host(n.ID), p.isDown(n.ID))
 	}

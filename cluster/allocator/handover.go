@@ -11,7 +11,7 @@ import (
 	"satld/internal/model/facts"
 	"satld/internal/model/traits"
 	"satld/internal/store/records"
-	"satld/orchestrator"
+	"satld/orchestrator/task"
 )
 
 // handover returns a placement that waits while a task would write to data that another service has given up, but still
@@ -38,7 +38,7 @@ func (p *volumePlacer) handover(t *api.Task, at placement) placement {
 				}
 				continue
 			}
-			wait := fmt.Sprintf("%s is still used on node %s by task %s, which has to end first. If it waits too, stop its service", data, p.host(o.NodeID), orchestrator.Name(o))
+			wait := fmt.Sprintf("%s is still used on node %s by task %s, which has to end first. If it waits too, stop its service", data, p.host(o.NodeID), task.Name(o))
 			return placement{volume: data.Mount.Source, wait: wait}
 		}
 	}

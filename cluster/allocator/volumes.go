@@ -26,6 +26,7 @@ import (
 	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator"
+	"satld/orchestrator/task"
 )
 
 // volumePlacer decides which node a task must run on because of its volumes and bind mounts. It reads
@@ -402,7 +403,7 @@ func needs(v allocView, nodeID string) map[string]string {
 			continue
 		}
 		for _, volume := range volumestate.NamesOf(t, p.nodes[t.NodeID]) {
-			needed[volume] = orchestrator.Name(t)
+			needed[volume] = task.Name(t)
 		}
 	}
 	return needed

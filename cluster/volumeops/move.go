@@ -20,7 +20,7 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/traits"
 	"satld/internal/model/volumeapi"
-	"satld/orchestrator"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 
@@ -132,11 +132,11 @@ func (o *Operator) together(ctx context.Context, c *copier, name string) (names 
 				continue
 			}
 			if condition.Held(t) && !condition.Of(t).Suspended { // the move would delete what a backup tool may be copying
-				return nil, nil, errdefs.ErrConflict.WithMessage(fmt.Sprintf("the container of task %s was stopped, perhaps for a backup: start it first", orchestrator.Name(t)))
+				return nil, nil, errdefs.ErrConflict.WithMessage(fmt.Sprintf("the container of task %s was stopped, perhaps for a backup: start it first", task.Name(t)))
 			}
 			if dir := t.Annotations.Labels[traits.LabelDirectory]; dir != "" {
 				return nil, nil, errdefs.ErrConflict.WithMessage(fmt.Sprintf("task %s also has data in directory %s, which does not move with the volume: "+
-					"copy it, and give the service the label %s=any", orchestrator.Name(t), dir, traits.LabelBindPlacement))
+					"copy it, and give the service the label %s=any", task.Name(t), dir, traits.LabelBindPlacement))
 			}
 			tasks = append(tasks, t)
 			for _, other := range o.Cluster.VolumesOf(t) {

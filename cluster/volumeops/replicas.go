@@ -18,6 +18,7 @@ import (
 	"satld/internal/store/storepeek"
 	"satld/internal/util/loop"
 	"satld/orchestrator"
+	"satld/orchestrator/task"
 )
 
 // startLimit is how long an operation waits for the tasks that it has stopped.
@@ -144,5 +145,5 @@ func (r replicas) waitsFor(tx store.ReadTx, stopped *api.Task) string {
 	if why != "" {
 		why = ": " + why
 	}
-	return "task " + orchestrator.Name(stopped) + " does not run yet" + why
+	return "task " + task.Name(stopped) + " does not run yet" + why
 }

@@ -13,7 +13,7 @@ import (
 
 	"satld/internal/model/portaddr"
 	"satld/internal/store/storepeek"
-	"satld/orchestrator"
+	"satld/orchestrator/task"
 )
 
 // room is what a node has left for tasks, as the scheduler counts it.
@@ -70,7 +70,7 @@ func (r replicas) fitOn(tx store.ReadTx, n node) error {
 			continue
 		}
 		if short := free.take(t); short != "" {
-			return errdefs.ErrFailedPrecondition.WithMessage(fmt.Sprintf("task %s needs %s on node %s: make room there first", orchestrator.Name(t), short, n.Host()))
+			return errdefs.ErrFailedPrecondition.WithMessage(fmt.Sprintf("task %s needs %s on node %s: make room there first", task.Name(t), short, n.Host()))
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"satld/internal/model/advisory"
 	"satld/internal/model/condition"
 	"satld/orchestrator"
+	"satld/orchestrator/task"
 )
 
 // This file has what the health label of an image adds to the status.
@@ -22,7 +23,7 @@ func (in Input) running(t *api.Task) trouble {
 	if !in.failsAdvisory(t) || closed.explain != nil && !state.Passed {
 		return closed
 	}
-	return trouble{since: orchestrator.LacksAnswerSince(t), explain: func() *satl.Problem { return in.about(t, in.advisoryProblem(state)) }}
+	return trouble{since: task.LacksAnswerSince(t), explain: func() *satl.Problem { return in.about(t, in.advisoryProblem(state)) }}
 }
 
 // failsAdvisory reports whether a task is broken according to the health label of its image.
@@ -34,7 +35,7 @@ func (in Input) failsAdvisory(t *api.Task) bool {
 	if state.Passed {
 		return state.Lasting
 	}
-	return in.Now.Sub(orchestrator.LacksAnswerSince(t)) >= orchestrator.StartWait(t)
+	return in.Now.Sub(task.LacksAnswerSince(t)) >= orchestrator.StartWait(t)
 }
 
 func (in Input) advisoryProblem(state advisory.State) *satl.Problem {

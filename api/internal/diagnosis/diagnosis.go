@@ -31,6 +31,7 @@ import (
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/orchestrator"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 
@@ -279,7 +280,7 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 	status, running := entered(t), t.Status.State == api.TaskStateRunning
 	awaits := t.DesiredState < api.TaskStateRunning && len(taskstate.Of(t).Awaits) > 0
 	// A task that starts just after the service that it requires, as in a first deploy, has missed nothing.
-	unaffected := c.Outage.Over && in.Now.Sub(orchestrator.StartedAt(t)) < healthcheck.RequiredGrace
+	unaffected := c.Outage.Over && in.Now.Sub(task.StartedAt(t)) < healthcheck.RequiredGrace
 	of := func(since time.Time, problem func(*api.Task) *satl.Problem) trouble {
 		return trouble{explain: func() *satl.Problem { return in.about(t, problem(t)) }, since: since}
 	}
@@ -306,10 +307,10 @@ func (in Input) troubleOf(s slot, rollsOut bool) trouble {
 	case rollsOut && in.awaitsOldRoom(s):
 	case t.Status.State <= api.TaskStatePending && orchestrator.ErrorOf(t) != "":
 		unplaced := of(created(t), in.placementProblem) // the scheduler renews the status with each new reason
-		early := in.Now.Sub(created(t)) < orchestrator.PendingLimit
+		early := in.Now.Sub(created(t)) < task.PendingLimit
 		unplaced.tentative = early && rollsOut && s.serving > 0 && unplaced.explain().Kind == satl.Placement // the old task may make room
 		return unplaced
-	case !s.failingSince.IsZero() && (!awaits || in.Now.Before(orchestrator.StartedAt(t))): // else the wait keeps it down
+	case !s.failingSince.IsZero() && (!awaits || in.Now.Before(task.StartedAt(t))): // else the wait keeps it down
 		return trouble{explain: func() *satl.Problem { return in.slotFailure(s) }, since: s.failingSince, tentative: in.mayBeExcused(t)}
 	case awaits:
 		wait := of(created(t), in.waiting)
@@ -401,7 +402,7 @@ func (in Input) startingSince(slots []slot) (since time.Time) {
 // healthySince returns when the last task began to serve, or completed.
 func (in Input) healthySince(slots []slot) (since time.Time) {
 	for _, s := range slots {
-		at := orchestrator.Since(s.task)
+		at := task.Since(s.task)
 		if well := condition.Of(s.task).WellSince; well.After(created(s.task)) { // or else the clock of its node is wrong
 			at = loop.Earlier(at, well)
 		}

@@ -23,12 +23,13 @@ import (
 	"satld/internal/model/remedy"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
+	"satld/orchestrator/task"
 )
 
 // about completes a problem with the task that has it.
 func (in Input) about(t *api.Task, p *satl.Problem) *satl.Problem {
 	in.resolveRequired(p)
-	p.TaskID, p.Task, p.Node, p.At = t.ID, in.taskName(t.Slot, t.NodeID), in.Host(t.NodeID), orchestrator.Since(t)
+	p.TaskID, p.Task, p.Node, p.At = t.ID, in.taskName(t.Slot, t.NodeID), in.Host(t.NodeID), task.Since(t)
 	return withConsole(p, in.evidence(t))
 }
 
@@ -97,7 +98,7 @@ func (in Input) slotFailure(s slot) *satl.Problem {
 	case delay != "":
 		p.Evidence = append(p.Evidence, delay)
 	case s.task.Status.State == api.TaskStateRunning:
-		p.Evidence = append(p.Evidence, fmt.Sprintf("its successor runs, and counts as stable after %v", orchestrator.StableAfter))
+		p.Evidence = append(p.Evidence, fmt.Sprintf("its successor runs, and counts as stable after %v", task.StableAfter))
 	}
 	if s.task.DesiredState > api.TaskStateCompleted {
 		p.Advice += " Then run " + in.words().Restart() + ", unless you change the service anyway."

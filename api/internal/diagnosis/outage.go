@@ -15,7 +15,7 @@ import (
 	"satld/internal/model/taskstate"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
-	"satld/orchestrator"
+	"satld/orchestrator/task"
 )
 
 // outageLimit is how long a service that has served may have no serving task. Then it is down, whatever it waits for.
@@ -33,12 +33,12 @@ func (in Input) outageSince(d satl.Diagnosis, lacking bool) time.Time {
 	lost := cmp.Or(in.Served.Lost, in.lastServed(), in.Now)
 	since := lost
 	for _, t := range in.Tasks {
-		servedMeanwhile := created(t).After(lost) && passed(t) && orchestrator.EndedByItself(t) // between two passes
+		servedMeanwhile := created(t).After(lost) && passed(t) && task.EndedByItself(t) // between two passes
 		if servedMeanwhile {
-			since = loop.Later(since, orchestrator.Since(t))
+			since = loop.Later(since, task.Since(t))
 		}
 		if t.Status.State == api.TaskStateCompleted { // a worker rests for the delay that its user has chosen
-			since = loop.Later(since, orchestrator.Since(t).Add(restart.PolicyOf(t).Delay))
+			since = loop.Later(since, task.Since(t).Add(restart.PolicyOf(t).Delay))
 		}
 	}
 	return loop.Earlier(since, in.Now)
@@ -60,7 +60,7 @@ func (in Input) replacesServingTask() bool {
 	var lastStop time.Time
 	for _, t := range in.Tasks {
 		ran := t.Status.State == api.TaskStateRunning || condition.Of(t).Stop == condition.Ended
-		replaced := t.DesiredState == api.TaskStateShutdown && !orchestrator.EndedByItself(t)
+		replaced := t.DesiredState == api.TaskStateShutdown && !task.EndedByItself(t)
 		if ran && replaced && passed(t) && !refuses(t) {
 			lastStop = loop.Later(lastStop, taskstate.Of(t).Stop.OrderedAt)
 		}

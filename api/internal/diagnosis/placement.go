@@ -23,6 +23,7 @@ import (
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 
@@ -85,7 +86,7 @@ func (in Input) reserved(r *api.Resources) (evidence []string) {
 func (in Input) awaitsOldRoom(s slot) bool {
 	t, spec := s.task, &in.Service.Spec
 	lacksRoom := t.Status.State <= api.TaskStatePending && taskstate.Of(t).Placement.Refusals.Has(taskstate.NoResources)
-	if !lacksRoom || in.Now.Sub(created(t)) >= orchestrator.PendingLimit {
+	if !lacksRoom || in.Now.Sub(created(t)) >= task.PendingLimit {
 		return false
 	}
 	hasOld := s.serving > 0 || in.stopping(t) != nil

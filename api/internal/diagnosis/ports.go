@@ -21,7 +21,7 @@ import (
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
-	"satld/orchestrator"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
@@ -60,7 +60,7 @@ func (in Input) closedPorts(t *api.Task) trouble {
 	if since.Before(created(t)) || since.After(in.Now) { // the clock of its node is wrong
 		since = entered(t)
 	}
-	limit := orchestrator.StartLimit
+	limit := task.StartLimit
 	if r.Closed[0].Bound != condition.Nowhere {
 		limit = wrongAddressLimit
 	}
@@ -68,7 +68,7 @@ func (in Input) closedPorts(t *api.Task) trouble {
 	// The preset's start limit is a guess, and a task that has passed its probe and listens elsewhere has refuted it.
 	guessed := facts.Filled(t.ServiceAnnotations.Labels).Has(facts.StartLimit | facts.Recovery | facts.ReadyStartLimit)
 	if !guessed || len(r.Instead) == 0 {
-		end = loop.Later(end, orchestrator.StartedAt(t).Add(declaredStart(t)))
+		end = loop.Later(end, task.StartedAt(t).Add(declaredStart(t)))
 	}
 	early := in.Now.Before(end)
 	if early && r.Some {

@@ -22,6 +22,7 @@ import (
 	"satld/internal/model/remedy"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
+	"satld/orchestrator/task"
 )
 
 // ProbeOf resolves the probe of a task, which was valid when it was created.
@@ -64,7 +65,7 @@ func (in Input) probeProblem(t *api.Task) *satl.Problem {
 		})
 	}
 	// Only the first failures of a version have records, and they stand for the rest of their series.
-	if r := in.lastRecord(t); r != nil && r.Gate != nil && r.Gate.Failing() && failed(t) && !r.At.Before(orchestrator.FailingSince(t)) {
+	if r := in.lastRecord(t); r != nil && r.Gate != nil && r.Gate.Failing() && failed(t) && !r.At.Before(task.FailingSince(t)) {
 		if c := r.Gate.Compute; c == nil || c.ExitCode == nil {
 			return in.probeFailure(t, *r.Gate)
 		}
@@ -303,7 +304,7 @@ func (f failingProbe) fromOutside() string {
 
 // hasPassed reports whether the probe is known to have passed before.
 func (f failingProbe) hasPassed() bool {
-	return orchestrator.Served(f.task) || slices.ContainsFunc(f.e.ProbeSequence, func(r healthcheck.Run) bool {
+	return task.Served(f.task) || slices.ContainsFunc(f.e.ProbeSequence, func(r healthcheck.Run) bool {
 		status, _ := strconv.Atoi(r.Result) // or else 0
 		return f.Profile != healthcheck.Gate && f.Pass.Contains(status) || slices.Contains([]string{"exit 0", "connected", probe.Serving}, r.Result)
 	})

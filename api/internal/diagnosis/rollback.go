@@ -18,7 +18,7 @@ import (
 	"satld/internal/model/revision"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/traits"
-	"satld/orchestrator"
+	"satld/orchestrator/task"
 )
 
 // difference is how much two revisions differ.
@@ -117,7 +117,7 @@ func (in Input) rollbackFails(d satl.Diagnosis) bool {
 		return true
 	}
 	// A task without a probe can outlast the monitor time before it fails.
-	if rollback.Phase == rolloutstate.RolledBack && d.Since.Sub(rollback.CompletedAt) > orchestrator.StableAfter {
+	if rollback.Phase == rolloutstate.RolledBack && d.Since.Sub(rollback.CompletedAt) > task.StableAfter {
 		return false
 	}
 	return slices.ContainsFunc(in.Tasks, func(t *api.Task) bool {

@@ -15,6 +15,7 @@ import (
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
+	"satld/orchestrator/task"
 )
 
 // interrupted reports whether something other than its program has ended the task of a job.
@@ -49,7 +50,7 @@ func (in Input) failingJob() trouble {
 	if t == nil {
 		return trouble{}
 	}
-	return trouble{since: cmp.Or(orchestrator.FailingSince(t), failedAt(t)), explain: func() *satl.Problem {
+	return trouble{since: cmp.Or(task.FailingSince(t), failedAt(t)), explain: func() *satl.Problem {
 		p := in.failure(t)
 		p.Evidence = append(p.Evidence, "no run has completed since")
 		return p

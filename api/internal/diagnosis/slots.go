@@ -17,6 +17,7 @@ import (
 	"satld/internal/model/taskstate"
 	"satld/internal/util/loop"
 	"satld/orchestrator"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 
@@ -109,7 +110,7 @@ func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 			s.serving++
 		}
 	}
-	began, previous := orchestrator.FailingSince(s.task), predecessor(tasks[i+1:])
+	began, previous := task.FailingSince(s.task), predecessor(tasks[i+1:])
 	switch {
 	case completed(s.task):
 		s.completed = true
@@ -120,7 +121,7 @@ func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 		s.excused = previous
 	case previous != nil && failed(previous) && (!began.IsZero() || s.task.JobIteration != nil):
 		s.failed = previous
-		began = cmp.Or(began, orchestrator.FailingSince(s.failed))
+		began = cmp.Or(began, task.FailingSince(s.failed))
 	}
 	forgotten := s.failed == nil && s.serving > 0 // restarts of the old task have pushed the failure out of the history
 	if (forgotten || s.failed != nil && rejected(s.failed)) && awaitsTurn(s.task, in.Now) {
@@ -149,18 +150,18 @@ func predecessor(earlier []*api.Task) *api.Task {
 // loops reports whether a slot's running task is likely to fail too: it is young, and follows two or
 // more failures. One that has passed a probe which its predecessor never passed has recovered.
 func (s slot) loops(began, now time.Time) bool {
-	if s.failed == nil || rejected(s.failed) || !began.Before(orchestrator.Since(s.failed)) || now.Sub(orchestrator.StartedAt(s.task)) >= orchestrator.StableAfter {
+	if s.failed == nil || rejected(s.failed) || !began.Before(task.Since(s.failed)) || now.Sub(task.StartedAt(s.task)) >= task.StableAfter {
 		return false
 	}
 	_, probed := ProbeOf(s.task)
-	return !probed || orchestrator.Served(s.failed)
+	return !probed || task.Served(s.failed)
 }
 
 // doomed reports whether a slot's running task is in a crash loop, and has not clearly outlived its predecessor.
 func (s slot) doomed(now time.Time) bool {
 	const least = 10 * time.Second
 	return !s.failingSince.IsZero() && s.task.Status.State == api.TaskStateRunning &&
-		now.Sub(orchestrator.StartedAt(s.task)) < max(least, 2*orchestrator.Since(s.failed).Sub(created(s.failed)))
+		now.Sub(task.StartedAt(s.task)) < max(least, 2*task.Since(s.failed).Sub(created(s.failed)))
 }
 
 // givenUp reports whether the last task of a slot gets no successor, although the slot is still wanted.
@@ -173,16 +174,16 @@ func (in Input) givenUp(t *api.Task) bool {
 	}
 	state := taskstate.Of(t)
 	noSuccessor := state.Restart.Final() || t.JobIteration != nil
-	return noSuccessor && orchestrator.EndedByItself(t)
+	return noSuccessor && task.EndedByItself(t)
 }
 
 // completed reports whether a task was meant to end, and has done so with exit code 0.
 func completed(t *api.Task) bool {
-	return t.Status.State == api.TaskStateCompleted && (t.JobIteration != nil || !orchestrator.RestartsCompleted(t))
+	return t.Status.State == api.TaskStateCompleted && (t.JobIteration != nil || !task.RestartsCompleted(t))
 }
 
 func failed(t *api.Task) bool {
-	return orchestrator.EndedByItself(t) && !completed(t) || interrupted(t)
+	return task.EndedByItself(t) && !completed(t) || interrupted(t)
 }
 
 // rejected reports whether a task has failed before its start, as for a missing image. A successor that starts is past that.
@@ -208,9 +209,9 @@ func overdue(t *api.Task) string {
 // failedAt returns about when a task has failed or was overdue. The status of one that has not ended is from before.
 func failedAt(t *api.Task) time.Time {
 	if t.Status.State <= api.TaskStateRunning {
-		return loop.Later(orchestrator.Since(t), swarmspec.Time(t.Meta.UpdatedAt))
+		return loop.Later(task.Since(t), swarmspec.Time(t.Meta.UpdatedAt))
 	}
-	return orchestrator.Since(t)
+	return task.Since(t)
 }
 
 // lastFailed returns the task that failed last, or nil.

@@ -17,6 +17,7 @@ import (
 	"satld/internal/model/traits"
 	"satld/internal/util/loop"
 	"satld/orchestrator"
+	"satld/orchestrator/task"
 )
 
 // stepOrder lists the kinds of steps, first those that hold up the others. For example, a new task waits for room
@@ -80,7 +81,7 @@ func (in Input) stepOf(t *api.Task, canaries *satl.Canaries) satl.Step {
 	case prepared(t) && in.Now.Sub(entered(t)) >= time.Second: // most tasks pass through this state
 		return satl.Step{Kind: satl.StepTurn, Since: entered(t)}
 	}
-	return satl.Step{Kind: satl.StepStart, Since: loop.Later(created(t), orchestrator.StartedAt(t))}
+	return satl.Step{Kind: satl.StepStart, Since: loop.Later(created(t), task.StartedAt(t))}
 }
 
 func (in Input) stepOfRunning(t *api.Task, canaries *satl.Canaries) satl.Step {
@@ -95,7 +96,7 @@ func (in Input) stepOfRunning(t *api.Task, canaries *satl.Canaries) satl.Step {
 	case c.Unhealthy():
 		return satl.Step{Kind: satl.StepProbe, Since: entered(t)}
 	case refuses(t):
-		return satl.Step{Kind: satl.StepPort, Since: loop.Later(created(t), orchestrator.StartedAt(t))}
+		return satl.Step{Kind: satl.StepPort, Since: loop.Later(created(t), task.StartedAt(t))}
 	case watched:
 		return satl.Step{Kind: satl.StepWatch, Since: watch.Since, Until: watch.Until}
 	case c.Unconfirmed:

@@ -23,6 +23,7 @@ import (
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/orchestrator"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 
@@ -30,7 +31,7 @@ import (
 
 const (
 	// stepLimit bounds a step that satld takes at once.
-	stepLimit = orchestrator.PendingLimit
+	stepLimit = task.PendingLimit
 	// pullNotice is how long a task is prepared before that is worth a mention.
 	pullNotice = 5 * time.Second
 	// pullPatience is how long attempts to pull may fail before that is no passing trouble.
@@ -83,7 +84,7 @@ func (in Input) preparing(t *api.Task) trouble {
 	if waited < pullNotice {
 		return trouble{}
 	}
-	return trouble{since: created(t), tentative: waited < orchestrator.PrepareLimit, explain: func() *satl.Problem {
+	return trouble{since: created(t), tentative: waited < task.PrepareLimit, explain: func() *satl.Problem {
 		image, _, _ := strings.Cut(objects.ImageOf(t.Spec), "@")
 		p := &satl.Problem{
 			Kind: satl.Pulling, Cause: "still being prepared, which includes getting image " + image,
@@ -103,7 +104,7 @@ func (in Input) preparing(t *api.Task) trouble {
 // starting returns the trouble of a task that has not passed its probes yet.
 func (in Input) starting(t *api.Task) trouble {
 	waited, failing := in.Now.Sub(entered(t)), in.Evidence[t.ID].Failing()
-	late := waited >= orchestrator.StartLimit && waited >= orchestrator.StartWait(t)
+	late := waited >= task.StartLimit && waited >= orchestrator.StartWait(t)
 	if filter := swarmspec.EngineLabel(in.Nodes[t.NodeID], platform.FilterLabel); late && !failing && !reason.FilterWorks(filter) {
 		return trouble{since: created(t), explain: func() *satl.Problem {
 			cause := fault.Line(fmt.Sprintf("it gets no traffic on node %s: %s", in.Host(t.NodeID), filter))
@@ -164,7 +165,7 @@ func declaredStart(t *api.Task) time.Duration {
 
 // stuck returns the trouble of a slot that does not get past a step which needs no time, or past the stop of a task.
 func (in Input) stuck(s slot) trouble {
-	t, begun := s.task, loop.Later(s.changed, orchestrator.StartedAt(s.task))
+	t, begun := s.task, loop.Later(s.changed, task.StartedAt(s.task))
 	if in.Now.Sub(begun) < stepLimit {
 		return trouble{}
 	}
@@ -254,7 +255,7 @@ func (in Input) stalledRollout(d satl.Diagnosis) trouble {
 			begun = loop.Later(begun, changed(t))
 		}
 	}
-	left := orchestrator.PrepareLimit + orchestrator.WatchWait(in.Service) - in.Now.Sub(begun)
+	left := task.PrepareLimit + orchestrator.WatchWait(in.Service) - in.Now.Sub(begun)
 	if left > 0 || slices.ContainsFunc(in.Tasks, func(t *api.Task) bool {
 		return t.Status.State <= api.TaskStateRunning && left+orchestrator.StartWait(t)+orchestrator.StopWait(t) > 0
 	}) {
@@ -270,9 +271,9 @@ func (in Input) stalledRollout(d satl.Diagnosis) trouble {
 	return troubleWith(p)
 }
 
-// entered returns when a task reached its status. Unlike orchestrator.Since, it stays when a new leader hears that again.
+// entered returns when a task reached its status. Unlike task.Since, it stays when a new leader hears that again.
 func entered(t *api.Task) time.Time {
-	at := orchestrator.Since(t)
+	at := task.Since(t)
 	if own := swarmspec.Time(t.Status.Timestamp); own.After(created(t)) && own.Before(at) {
 		return own
 	}
@@ -281,5 +282,5 @@ func entered(t *api.Task) time.Time {
 
 // changed returns when the leader or the node of a task last changed it.
 func changed(t *api.Task) time.Time {
-	return loop.Later(swarmspec.Time(t.Meta.UpdatedAt), orchestrator.Since(t))
+	return loop.Later(swarmspec.Time(t.Meta.UpdatedAt), task.Since(t))
 }

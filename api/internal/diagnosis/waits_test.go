@@ -18,6 +18,7 @@ import (
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/taskstate"
 	"satld/orchestrator"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 
@@ -67,7 +68,7 @@ var (
 
 // Each wait begins now. It is no problem just before its limit, and the same one ever after.
 func TestEachWaitEnds(t *testing.T) {
-	const minute, pull = time.Minute, orchestrator.PrepareLimit
+	const minute, pull = time.Minute, task.PrepareLimit
 	for _, c := range []struct {
 		want    string
 		before  satl.State

@@ -18,7 +18,7 @@ import (
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/loop"
-	"satld/orchestrator"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 
@@ -40,7 +40,7 @@ func crashed(t *api.Task) bool {
 		return jobrun.Failed(t)
 	}
 	excused := condition.Of(t).Excused() || taskstate.Of(t).Restart.ExcusedBy != ""
-	return orchestrator.EndedByItself(t) && orchestrator.Served(t) && !excused
+	return task.EndedByItself(t) && task.Served(t) && !excused
 }
 
 // newCrashes returns the crashes after a time that no incident has counted, by the names of their services.
@@ -48,7 +48,7 @@ func (j *journal) newCrashes(tx store.ReadTx, after time.Time) map[string]crashe
 	all := map[string]crashes{}
 	for t := range storepeek.EachTaskInState(tx, api.TaskStateFailed) {
 		unseen := swarmspec.Time(t.Status.AppliedAt).After(j.now) // by the status of this pass
-		if unseen || !orchestrator.Since(t).After(after) {
+		if unseen || !task.Since(t).After(after) {
 			continue
 		}
 		name := t.ServiceAnnotations.Name
@@ -66,8 +66,8 @@ func (j *journal) recordCrashes(d satl.Diagnosis, c crashes) {
 	if len(c.tasks) == 0 {
 		return
 	}
-	first := slices.MinFunc(c.tasks, func(a, b *api.Task) int { return orchestrator.Since(a).Compare(orchestrator.Since(b)) })
-	f := explain(Service(d.Name), orchestrator.Since(first), "", c.why)
+	first := slices.MinFunc(c.tasks, func(a, b *api.Task) int { return task.Since(a).Compare(task.Since(b)) })
+	f := explain(Service(d.Name), task.Since(first), "", c.why)
 	f.Kind = satl.FindingDegraded
 	k := key{f.Subject, topicHealth}
 	last := j.last(k)
@@ -99,7 +99,7 @@ func (j *journal) recordCrashes(d satl.Diagnosis, c crashes) {
 	}
 	for _, t := range c.tasks {
 		e.Crashes++
-		e.LastCrash = loop.Later(e.LastCrash, orchestrator.Since(t))
+		e.LastCrash = loop.Later(e.LastCrash, task.Since(t))
 		e.Counted[t.NodeID] = loop.Later(e.Counted[t.NodeID], swarmspec.Time(t.Status.Timestamp))
 	}
 	if !e.Job && min(e.Times, e.Crashes) >= repeated {

@@ -17,7 +17,7 @@ import (
 	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/loop"
-	"satld/orchestrator"
+	"satld/orchestrator/task"
 )
 
 // The pauses of each service are a resource in the store. Earlier releases ignore them.
@@ -81,7 +81,7 @@ func runningSince(tx store.ReadTx, serviceID string, previous, now time.Time) ti
 	first := now
 	for _, t := range storepeek.TasksOf(tx, serviceID) {
 		runs := t.Status.State == api.TaskStateRunning && t.DesiredState == api.TaskStateRunning
-		if at := orchestrator.Since(t); runs && at.After(previous) {
+		if at := task.Since(t); runs && at.After(previous) {
 			first = loop.Earlier(first, at)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/loop"
-	"satld/orchestrator"
+	"satld/orchestrator/task"
 )
 
 // rebootLag is how long after a boot the leader hears of the tasks that it has ended.
@@ -34,7 +34,7 @@ func (j *journal) recentReboots(tx store.ReadTx) map[string]reboot {
 		after = gap.Start.Add(-rebootLag)
 	}
 	for t := range storepeek.EachTaskInState(tx, api.TaskStateFailed) {
-		at := orchestrator.Since(t)
+		at := task.Since(t)
 		if at.After(j.now) || at.Before(after) || condition.Of(t).Cause != condition.MachineRestarted {
 			continue
 		}

@@ -14,8 +14,8 @@ import (
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/task"
 )
 
 // Stop is a write that stops tasks.

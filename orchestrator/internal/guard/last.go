@@ -9,7 +9,7 @@ import (
 	"satld/internal/model/traits"
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/snapshot"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // ruling is what a cause says about the stop of the last task.

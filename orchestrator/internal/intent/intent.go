@@ -16,7 +16,7 @@ import (
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/guard"
 	"satld/orchestrator/internal/snapshot"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // MaxCreated bounds how many tasks a planner should create at a time. The next plan follows at once,

@@ -14,8 +14,8 @@ import (
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/guard"
 	"satld/orchestrator/internal/snapshot"
-	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/task"
 )
 
 // Replace hands a slot from old tasks to a successor, in four steps: place, prepare, prove and stop. No step is

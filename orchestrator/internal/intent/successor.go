@@ -12,8 +12,8 @@ import (
 	"satld/internal/model/rolloutstate"
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/snapshot"
-	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/task"
 )
 
 // This file has the writes of a replacement. They differ by the kind of its successor (cause.Successor).

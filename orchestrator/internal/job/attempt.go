@@ -14,7 +14,7 @@ import (
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // This file has what may cut an attempt short, and what follows.

@@ -16,7 +16,7 @@ import (
 	"satld/internal/model/taskstate"
 	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // Origin returns the ID of the node on which a stack was last deployed, or "", and the specs of its running deploys.

@@ -19,7 +19,7 @@ import (
 	"satld/internal/model/reason"
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/store/storepeek"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // shared is what the usage counts twice, because tasks of one slot will have it one after the other.

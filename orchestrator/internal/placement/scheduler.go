@@ -22,7 +22,7 @@ import (
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
 	"satld/internal/store/storewatch"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"satld/internal/model/portaddr"
 	"satld/internal/model/taskstate"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // failureMemory is how long a task's failure counts against its node.

@@ -12,7 +12,7 @@ import (
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/placement"
 	"satld/orchestrator/internal/snapshot"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // headStart is how long a rollout creates no task after an eviction. A new task could take the room before it is enough for the waiting one.

@@ -22,7 +22,7 @@ import (
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // failOverdue marks new tasks as failed if they missed their start deadline, or their node had to restart them.

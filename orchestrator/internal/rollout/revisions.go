@@ -14,8 +14,8 @@ import (
 	"satld/internal/model/rolloutstate"
 	"satld/internal/store/records"
 	"satld/orchestrator/internal/snapshot"
-	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/task"
 )
 
 // Revisions returns the history of a service or job with the present outcome of its current revision.

@@ -11,7 +11,7 @@ import (
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // advance continues the replacement in each slot that has a new task, and stops the tasks that a slot has too many.

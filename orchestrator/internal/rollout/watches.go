@@ -7,7 +7,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/orchestrator/internal/snapshot"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // Watch is the window in which a new task must serve without a break.

@@ -7,7 +7,7 @@ import (
 
 	"satld/internal/model/advisory"
 	"satld/internal/model/condition"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // This file lets the health label of an image judge an update, but only if the previous release has answered it.

@@ -12,7 +12,7 @@ import (
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // A new program may convert its files to a format that the old one cannot read, or would damage. This file decides

@@ -12,8 +12,8 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/restart"
 	"satld/internal/util/loop"
-	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/task"
 )
 
 // afterOthers is the time at which a task starts that waits without a limit.

@@ -17,7 +17,7 @@ import (
 	"satld/internal/model/replica"
 	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/cause"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // Draft is the next value of a task. Its fields may be assigned, but what they refer to is shared with the store.

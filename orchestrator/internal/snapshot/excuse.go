@@ -17,8 +17,8 @@ import (
 	"satld/internal/model/traits"
 	"satld/internal/util/loop"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 

@@ -11,8 +11,8 @@ import (
 	"satld/internal/model/rolloutstate"
 	"satld/internal/util/loop"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/task"
 )
 
 // Gate says which job keeps an update from starting tasks. It is zero if none does. Rules: docs/reference/jobs.md.

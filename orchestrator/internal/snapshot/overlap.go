@@ -14,8 +14,8 @@ import (
 	"satld/internal/model/traits"
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 

@@ -14,7 +14,7 @@ import (
 	"satld/internal/model/restart"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/util/loop"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // Progress is how far a rollout has come in one slot.

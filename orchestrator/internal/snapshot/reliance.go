@@ -6,7 +6,7 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/traits"
 	"satld/orchestrator/internal/cause"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // fewestMembers is the size from which a majority survives the stop of one member.

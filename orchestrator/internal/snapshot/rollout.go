@@ -12,7 +12,7 @@ import (
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 

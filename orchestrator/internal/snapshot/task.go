@@ -15,8 +15,8 @@ import (
 	"satld/internal/util/loop"
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 

@@ -13,7 +13,7 @@ import (
 	"satld/internal/model/restart"
 	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/placement"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"satld/internal/host/platform"
 	"satld/internal/model/taskstate"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // notOnly begins a constraint that excludes FreeBSD nodes that run only FreeBSD's programs.

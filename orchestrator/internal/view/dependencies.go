@@ -20,7 +20,7 @@ import (
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 

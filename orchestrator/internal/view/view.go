@@ -17,7 +17,7 @@ import (
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator/internal/specs"
-	"satld/orchestrator/internal/task"
+	"satld/orchestrator/task"
 )
 
 // View is what the leader knows about one service. Its objects share memory with

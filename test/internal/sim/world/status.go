@@ -11,7 +11,7 @@ import (
 
 	"satld/api/satl"
 	"satld/internal/util/loop"
-	"satld/orchestrator"
+	"satld/orchestrator/task"
 	"satld/test/internal/schedule"
 	"satld/test/internal/sim"
 )
@@ -56,8 +56,8 @@ func (s *service) allowance() time.Duration {
 		own = max(own, spec[schedule.Grace]+spec[schedule.DrainTime]+4*spec[schedule.Interval])
 	}
 	limit := 3*time.Minute + time.Duration(own)*time.Second
-	if slices.ContainsFunc(s.w.machines, func(m *machine) bool { return within(orchestrator.PrepareLimit, m.pullsStall) }) {
-		limit += orchestrator.PrepareLimit
+	if slices.ContainsFunc(s.w.machines, func(m *machine) bool { return within(task.PrepareLimit, m.pullsStall) }) {
+		limit += task.PrepareLimit
 	}
 	return limit
 }
