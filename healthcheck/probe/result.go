@@ -82,9 +82,11 @@ type Answer struct {
 // a command, it is Unknown.
 type Answerer string
 
-// The answerers.
+// Intermediary is part of the record's format. satld never reports it, because
+// nothing stands between a probe and the task.
 const (
-	Application Answerer = "application"
-	Nothing     Answerer = "nothing"
-	Unknown     Answerer = "unknown"
+	Application  Answerer = "application"
+	Intermediary Answerer = "intermediary"
+	Nothing      Answerer = "nothing"
+	Unknown      Answerer = "unknown"
 )
