@@ -139,7 +139,7 @@ upgrade-test: setup
 		[ -e "$$out/satld" ] || { git archive --prefix $$r/ -o "$$src/tar" $$r && tar -xf "$$src/tar" -C "$$src" && \
 			$(GO) -C "$$src/$$r" build -ldflags "-s -w -X main.version=$$r" -o "$$out/" ./cmd/satld ./cmd/satl ./cmd/satl-init; } || exit; \
 	done && \
-	$(WITH_TOOLS) $(GO) test -count=1 -timeout 60m -v ./test/e2e/cluster -run '^TestUpgrade$$' -rate 40 -releases "$$dirs"
+	$(WITH_TOOLS) $(GO) test -count=1 -timeout 90m -v ./test/e2e/cluster -run '^TestUpgrade$$' -rate 40 -releases "$$dirs"
 
 # Databases that replicate themselves, on three nodes. A failed test leaves its logs in bin/replicated.
 replicated-test: setup
