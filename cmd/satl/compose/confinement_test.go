@@ -48,7 +48,7 @@ func TestRecursionOfBindMounts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p.Client(nil, nil).Complete(&spec)
+		p.Completer(nil).Complete(&spec)
 		var got mount.BindOptions
 		if o := spec.TaskTemplate.ContainerSpec.Mounts[0].BindOptions; o != nil {
 			got = *o

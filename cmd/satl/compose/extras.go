@@ -17,7 +17,6 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
-	"github.com/docker/docker/client"
 	"github.com/docker/go-units"
 
 	"satld/internal/model/facts"
@@ -100,20 +99,19 @@ func parseTmpfs(text string) (m mount.Mount, err error) {
 	return m, nil
 }
 
-// Client adds a project's extras to specs.
-type Client struct {
-	client.APIClient
+// Completer adds a project's extras to specs.
+type Completer struct {
 	project  *Project
 	creates  map[string]bool                 // sources of bind mounts that nodes create
 	deployed map[string]*swarm.ContainerSpec // by the name of the service
 }
 
-// Client returns the client for a deployment. deployed are the project's services before it.
+// Completer returns that of a deployment. deployed are the project's services before it.
 //
 // Nodes do not create the source of a bind mount that existed here before the first deployment: on another node, an
 // empty directory would stand in for its data.
-func (p *Project) Client(api client.APIClient, deployed []swarm.Service) Client {
-	c := Client{api, p, map[string]bool{}, map[string]*swarm.ContainerSpec{}}
+func (p *Project) Completer(deployed []swarm.Service) Completer {
+	c := Completer{p, map[string]bool{}, map[string]*swarm.ContainerSpec{}}
 	for _, s := range p.model.Services {
 		for _, v := range s.Volumes {
 			if v.Type == types.VolumeTypeBind && filepath.Base(v.Source) != "docker.sock" { // its node explains a missing one
@@ -141,7 +139,7 @@ func isOneByOne(d *types.DeployConfig) bool {
 }
 
 // Complete adds the extras to the spec of a service.
-func (c Client) Complete(spec *swarm.ServiceSpec) {
+func (c Completer) Complete(spec *swarm.ServiceSpec) {
 	s, container := c.project.model.Services[strings.TrimPrefix(spec.Name, c.project.Name+"_")], spec.TaskTemplate.ContainerSpec
 	container.Groups = s.GroupAdd
 	container.OomScoreAdj = s.OomScoreAdj

@@ -34,7 +34,7 @@ func TestDeployedSourceKeepsItsSetting(t *testing.T) {
 			}
 			container := &swarm.ContainerSpec{Mounts: []mount.Mount{{Type: mount.TypeBind, Source: source}}}
 			spec := swarm.ServiceSpec{Annotations: swarm.Annotations{Name: "shop_db"}, TaskTemplate: swarm.TaskSpec{ContainerSpec: container}}
-			p.Client(nil, deployed).Complete(&spec)
+			p.Completer(deployed).Complete(&spec)
 			if creates := container.Mounts[0].BindOptions != nil; creates == existed {
 				t.Errorf("the source existed at first: %t, and exists: %t; nodes create it: %t", existed, exists, creates)
 			}

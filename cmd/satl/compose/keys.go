@@ -113,7 +113,7 @@ func uncutWords(line, path string) (items []any, _ error) {
 func (p *Project) asStackKeys(file mapping) {
 	for _, done := range []string{
 		"services.*.profiles", "services.*.label_file", // by compose-go
-		"services.*.group_add", "services.*.dns_opt", "services.*.volumes.*.bind.recursive", "secrets.*.environment", "configs.*.environment", "configs.*.content", // by Client
+		"services.*.group_add", "services.*.dns_opt", "services.*.volumes.*.bind.recursive", "secrets.*.environment", "configs.*.environment", "configs.*.content", // by Completer
 	} {
 		each(file, done, func(parent mapping, key, _ string) { delete(parent, key) })
 	}

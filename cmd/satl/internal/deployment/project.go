@@ -76,7 +76,7 @@ func (d Deployment) composeStack(ctx context.Context, p *compose.Project, images
 		addPresetToNew(p, deployed)
 	}
 	p.AdaptTo(daemon.OSType)
-	stack.Complete = p.Client(api, deployed).Complete
+	stack.Complete = p.Completer(deployed).Complete
 	stack.Compose, stack.Renew, stack.Missing = true, d.Renew, p.MissingSources()
 	stack.Secrets, stack.Configs = p.Content()
 	stack.Pull, err = d.provideImages(ctx, p, deployed, images)
