@@ -11,7 +11,6 @@ import (
 
 	"satld/api/apps"
 	"satld/api/internal/admit"
-	"satld/api/internal/builds"
 	"satld/api/internal/containers"
 	"satld/api/internal/diagnosis"
 	"satld/api/internal/images"
@@ -79,12 +78,6 @@ type Volumes interface {
 	// Disks returns the disks of the state directory and the volumes.
 	Disks() []diskspace.Disk
 }
-
-// Builder builds images. *build.Builder implements it.
-type Builder interface{ builds.Backend }
-
-// Apps returns the last verdicts on applications. *apps.Cache implements it.
-type Apps interface{ services.Apps }
 
 // DeclaredApps returns the stacks that the services in a store belong to, and whether
 // each has opted in to health verdicts. A worker has no store: for nil it returns nil.

@@ -4,7 +4,6 @@ package api
 
 import (
 	"bytes"
-	"context"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -14,6 +13,8 @@ import (
 	"testing"
 
 	"satld/api/internal/httpx"
+	"satld/cluster/networkops"
+	"satld/cluster/volumeops"
 	"satld/test/openapi"
 )
 
@@ -49,8 +50,8 @@ func loadOpenAPI(t *testing.T) *openapi.Checker {
 
 func TestOpenAPIHasTheMountedRoutes(t *testing.T) {
 	server := New(Config{ // no request reaches these
-		Cluster: struct{ Cluster }{}, Containers: struct{ Containers }{}, Images: struct{ Images }{},
-		GrantAddress: func(context.Context, string, string, string) error { return nil },
+		Cluster: struct{ Cluster }{}, Containers: struct{ Containers }{}, Images: struct{ Images }{}, Volumes: struct{ Volumes }{},
+		NetworkOps: new(networkops.Operator), VolumeOps: new(volumeops.Operator), VolumeCatalog: new(volumeops.Catalog),
 	})
 	variable := regexp.MustCompile(`\{.*?\}`)
 	var mounted, described []string

@@ -32,22 +32,9 @@ const (
 	shutdownGrace = time.Second
 )
 
-// Serve listens on a unix socket until ctx is done, and gives pending requests one
-// more second. Their contexts end with ctx, so that streams close. Without group,
-// the socket gets that of its directory.
-//
-// Serve replaces the socket of a dead daemon. If another daemon answers on it, Serve
-// fails with ErrConflict.
-func (s *Server) Serve(ctx context.Context, socket string, mode fs.FileMode, group string) error {
-	l, err := Listen(ctx, socket, mode, group)
-	if err != nil {
-		return err
-	}
-	return errors.Join(s.ServeSocket(ctx, l), l.Close())
-}
-
-// ServeSocket is Serve on a socket that is already open. Afterwards the socket refuses
-// connections, and its file stays until it is closed.
+// ServeSocket answers on a socket until ctx is done, and gives pending requests one more second.
+// Their contexts end with ctx, so that streams close. Afterwards the socket refuses connections,
+// and its file stays until it is closed.
 func (s *Server) ServeSocket(ctx context.Context, socket *Socket) error {
 	s.cfg.Logger.Info("API listening", "socket", socket.path)
 	server := &http.Server{
@@ -73,7 +60,9 @@ func (s *Server) ServeSocket(ctx context.Context, socket *Socket) error {
 
 // Listen opens the socket for ServeSocket; clients that connect before that wait. It creates the
 // socket under a temporary name and renames it once its mode and group are set, so that it is
-// never accessible with others.
+// never accessible with others. Without group, the socket gets that of its directory.
+//
+// Listen replaces the socket of a dead daemon. If another daemon answers on it, Listen fails with ErrConflict.
 func Listen(ctx context.Context, socket string, mode fs.FileMode, group string) (*Socket, error) {
 	if err := os.MkdirAll(filepath.Dir(socket), 0o755); err != nil {
 		return nil, fmt.Errorf("create directory of socket %s: %w", socket, err)

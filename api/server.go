@@ -15,7 +15,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/netip"
-	"os"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -23,6 +22,7 @@ import (
 
 	"satld/api/history"
 	"satld/api/internal/admit"
+	"satld/api/internal/builds"
 	"satld/api/internal/deploywatch"
 	"satld/api/internal/notify"
 	"satld/api/internal/routing"
@@ -59,50 +59,46 @@ type Config struct {
 	Containers Containers
 	Images     Images
 	Volumes    Volumes
-	Builder    Builder
-	Events     *events.Log // nil is a new log
+	Builder    builds.Backend
+	Events     *events.Log
 
 	// The parts below the API. The caller runs NetworkOps.
 	NetworkOps    *networkops.Operator
 	VolumeOps     *volumeops.Operator
 	VolumeCatalog *volumeops.Catalog
 
-	Apps Apps // nil: application health is not available on this daemon
+	Apps services.Apps
 	// Ports judges published ports for load balancers, and Shutdown prepares this node for the shutdown of its machine.
-	// Each may be nil.
 	Ports    *porthealth.Checker
 	Shutdown func(ctx context.Context, r shutdown.Request) error
-	// Reload applies the daemon's configuration again. It may be nil.
+	// Reload applies the daemon's configuration again.
 	Reload func(ctx context.Context) error
-	// ShutdownProgress says how far that has come. It may be nil.
+	// ShutdownProgress says how far the shutdown has come.
 	ShutdownProgress func() satl.ShutdownProgress
 
-	// PeerHealth asks another node for its LocalHealth of a service. If it is
-	// nil, the health of tasks on other nodes is unknown.
+	// PeerHealth asks another node for its LocalHealth of a service.
 	PeerHealth func(ctx context.Context, nodeID, serviceID string) ([]satl.TaskHealth, error)
-	// Observed returns what this node knows about a task of another node, or
-	// "". It may be nil.
+	// Observed returns what this node knows about a task of another node, or "".
 	Observed func(taskID string) peers.Verdict
-	// Choice is traffic.Table.Choice. It may be nil.
+	// Choice is traffic.Table.Choice.
 	Choice func(containerID string) (c condition.Choice, known bool)
 
-	// Routes and Ruleset tell commands whether this node's packet filter holds their rules. Each may be nil.
+	// Routes and Ruleset tell commands whether this node's packet filter holds their rules.
 	Routes  routing.Table
-	Ruleset Ruleset
+	Ruleset Ruleset // nil unless pf redirects
 
-	// Evidence returns what this node knows about why its tasks fail. If it is nil, diagnoses have only
-	// what the store knows.
+	// Evidence returns what this node knows about why its tasks fail.
 	Evidence func(ctx context.Context, taskIDs []string) map[string]healthcheck.Evidence
-	// TryProbes runs the probes of a spec once against a task of this node. It may be nil.
+	// TryProbes runs the probes of a spec once against a task of this node.
 	TryProbes func(ctx context.Context, taskID string, spec healthcheck.Spec) ([]healthcheck.Trial, error)
 	// CreateOneOff creates the container of a one-off command on this node, and GrantAddress gives that of any node
-	// an address in an overlay network. Both may be nil.
+	// an address in an overlay network.
 	CreateOneOff func(ctx context.Context, o oneoff.Order) (oneoff.Container, error)
 	GrantAddress func(ctx context.Context, nodeID, networkID, containerID string) error
-	// OverrideStop changes how a task of this node is stopped. It may be nil.
+	// OverrideStop changes how a task of this node is stopped.
 	OverrideStop func(containerID string, o executor.StopOverride) error
 
-	// History and Deploys have the last hour of services. The caller runs them; nil records nothing.
+	// History and Deploys have the last hour of services. The caller runs them.
 	History *history.Recorder
 	Deploys *history.Deploys
 	// ImageUse tells a prune what services need while the cluster cannot be asked. The caller keeps it up to date.
@@ -111,17 +107,17 @@ type Config struct {
 	// Webhooks carries the requests of notifications; nil is the network.
 	Webhooks http.RoundTripper
 
-	// Registries checks logins. If it is nil, a client without settings does.
+	// Registries checks logins.
 	Registries *registries.Client
 
-	Version   string // satld's own, "0.1.0"; "" is "dev"
+	Version   string // satld's own, "0.1.0"
 	Commit    string // git commit, may be empty
 	BuildTime string // RFC 3339, may be empty
 
 	EngineVersion string // what /version and /info report in place of Version; "" is Version
 
-	Root        string       // the state directory, absolute
-	NodeName    string       // "" is the hostname
+	Root        string // the state directory, absolute
+	NodeName    string
 	NetworkPool netip.Prefix // of the node's own networks
 	Runtime     string       // the OCI runtime, by name or path: "runc", "ocijail"
 	Redirect    string       // name of the redirector: "nft", "pf", "off"
@@ -129,9 +125,9 @@ type Config struct {
 	// Shown by `docker info`.
 	Debug           bool
 	SecurityOptions []string        // the security features that confine containers, such as seccomp
-	Warnings        func() []string // unsupported or missing features of this host; may be nil
-	FilterProblem   func() string   // why the packet filter ignores its rules, "" if it does not; may be nil
-	TrafficStatus   func() string   // why published ports or names may fail, "" if they work; may be nil
+	Warnings        func() []string // unsupported or missing features of this host
+	FilterProblem   func() string   // why the packet filter ignores its rules, "" if it does not
+	TrafficStatus   func() string   // why published ports or names may fail, "" if they work
 
 	Metrics       prometheus.Registerer // nil registers no metrics
 	Logger        *slog.Logger          // nil is slog.Default()
@@ -150,7 +146,7 @@ type Server struct {
 	watcher          *deploywatch.Watcher
 }
 
-// New returns a server. Serve makes it listen.
+// New returns a server. ServeSocket makes it answer on a socket.
 func New(cfg Config) *Server {
 	cfg.setDefaults()
 	s := &Server{cfg: cfg}
@@ -161,28 +157,9 @@ func New(cfg Config) *Server {
 }
 
 func (cfg *Config) setDefaults() {
-	cfg.Version = cmp.Or(cfg.Version, "dev")
 	cfg.ReadyTimeout = cmp.Or(cfg.ReadyTimeout, defaultReadyTimeout)
 	cfg.LeaderTimeout = cmp.Or(cfg.LeaderTimeout, defaultLeaderTimeout)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
-	cfg.Events = cmp.Or(cfg.Events, new(events.Log))
-	cfg.History = cmp.Or(cfg.History, new(history.Recorder))
-	cfg.ImageUse = cmp.Or(cfg.ImageUse, new(imageuse.Ledger))
-	cfg.Deploys = cmp.Or(cfg.Deploys, new(history.Deploys))
-	cfg.Registries = cmp.Or(cfg.Registries, registries.New(registries.Config{}))
-	if cfg.NodeName == "" {
-		name, err := os.Hostname()
-		if err != nil {
-			name = "localhost"
-		}
-		cfg.NodeName = name
-	}
-	if cfg.Choice == nil {
-		cfg.Choice = func(string) (condition.Choice, bool) { return condition.Choice{}, false }
-	}
-	if cfg.Observed == nil {
-		cfg.Observed = func(string) peers.Verdict { return "" }
-	}
 	if cfg.PortBusy == nil {
 		cfg.PortBusy = admit.PortInUse
 	}

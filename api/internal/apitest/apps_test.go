@@ -48,7 +48,6 @@ func TestApps(t *testing.T) {
 		}
 	}
 	f.refused(t, 404, "page not found", "POST", "/satl/v1/apps/shop/health", "")
-	newFixture(t).refused(t, 501, "application health is not available", "GET", "/satl/v1/apps", "")
 }
 
 // TestDeclaredApps checks that one service can opt in for its whole stack.

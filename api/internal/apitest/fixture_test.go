@@ -6,6 +6,7 @@ package apitest
 
 import (
 	"cmp"
+	"context"
 	"io"
 	"log/slog"
 	"net/http"
@@ -14,9 +15,15 @@ import (
 	"testing"
 
 	engine "satld/api"
+	"satld/api/history"
+	"satld/api/satl"
 	"satld/cluster/imagecopy"
 	"satld/cluster/networkops"
+	"satld/cluster/peers"
 	"satld/cluster/volumeops"
+	"satld/healthcheck"
+	"satld/internal/host/imageuse"
+	"satld/internal/host/registries"
 	"satld/internal/model/events"
 	"satld/volume"
 )
@@ -47,6 +54,7 @@ func newFixture(t testing.TB, change ...func(*engine.Config)) *fixture {
 	f.containers.volumes = f.volumes
 	cfg := engine.Config{Cluster: f.cluster, Containers: f.containers, Images: f.images, Volumes: f.volumes, Events: f.events, Builder: &fakeBuilder{},
 		Version: "0.1.0", BuildTime: "2026-11-29T00:00:00Z", Root: t.TempDir(), NodeName: "vm", Runtime: "runc", Redirect: "nft"}
+	quietNode(&cfg)
 	cfg.PortBusy = func(proto string, port uint32) bool { return f.portBusy != nil && f.portBusy(proto, port) }
 	for _, c := range change {
 		c(&cfg)
@@ -60,6 +68,18 @@ func newFixture(t testing.TB, change ...func(*engine.Config)) *fixture {
 	f.Server = httptest.NewServer(f.server)
 	t.Cleanup(f.Close)
 	return f
+}
+
+// quietNode gives a Config a node that has no problems, and knows nothing about tasks.
+func quietNode(c *engine.Config) {
+	c.History, c.Deploys, c.ImageUse, c.Registries = new(history.Recorder), new(history.Deploys), new(imageuse.Ledger), registries.New(registries.Config{})
+	c.Apps, c.Routes, c.Choice = fakeApps{}, fakeFilter{}, fakeFilter{}.Choice
+	c.Observed = func(string) peers.Verdict { return "" }
+	c.PeerHealth = func(context.Context, string, string) ([]satl.TaskHealth, error) { return nil, nil }
+	c.Evidence = func(context.Context, []string) map[string]healthcheck.Evidence { return nil }
+	c.Warnings = func() []string { return nil }
+	c.FilterProblem = func() string { return "" }
+	c.TrafficStatus = func() string { return "" }
 }
 
 // sweep removes the bridges of deleted networks, as networkops.Operator.Run does from time to time.

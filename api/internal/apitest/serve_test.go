@@ -4,6 +4,7 @@ package apitest
 
 import (
 	"context"
+	"errors"
 	"io"
 	"io/fs"
 	"net"
@@ -32,13 +33,17 @@ func shortDir(t *testing.T) string {
 	return dir
 }
 
-// serveSocket runs Serve and waits until it answers. stop ends it and returns its
+// serveSocket serves on a socket and waits until it answers. stop ends it and returns its
 // error.
 func serveSocket(t *testing.T, s *engine.Server, socket string) (c *http.Client, stop func() error) {
 	t.Helper()
+	l, err := engine.Listen(t.Context(), socket, 0o660, strconv.Itoa(os.Getgid()))
+	if err != nil {
+		t.Fatal(err)
+	}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- s.Serve(ctx, socket, 0o660, strconv.Itoa(os.Getgid())) }()
+	go func() { ended <- errors.Join(s.ServeSocket(ctx, l), l.Close()) }()
 	c = &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		var d net.Dialer
 		return d.DialContext(ctx, "unix", socket)
@@ -66,7 +71,7 @@ func TestServe(t *testing.T) {
 		t.Errorf("socket %v, error %v", info, err)
 	}
 	// A second daemon on the same socket fails and does not disturb the first.
-	if err := f.server.Serve(t.Context(), socket, 0o660, ""); !errdefs.IsConflict(err) || !strings.Contains(err.Error(), "another daemon") {
+	if _, err := engine.Listen(t.Context(), socket, 0o660, ""); !errdefs.IsConflict(err) || !strings.Contains(err.Error(), "another daemon") {
 		t.Errorf("second: %v", err)
 	}
 	// Streams end with the daemon.
@@ -112,13 +117,13 @@ func TestServeStaleSocket(t *testing.T) {
 	if _, err := os.Stat(socket); err != nil {
 		t.Errorf("removed the socket of another server: %v", err)
 	}
-	if err := f.server.Serve(t.Context(), socket, 0o660, ""); !errdefs.IsConflict(err) || !strings.Contains(err.Error(), "not a socket") {
+	if _, err := engine.Listen(t.Context(), socket, 0o660, ""); !errdefs.IsConflict(err) || !strings.Contains(err.Error(), "not a socket") {
 		t.Errorf("on a file: %v", err)
 	}
-	if err := f.server.Serve(t.Context(), filepath.Join(dir, "t"), 0o660, "no-such-group-here"); err == nil || !strings.Contains(err.Error(), "no-such-group-here") {
+	if _, err := engine.Listen(t.Context(), filepath.Join(dir, "t"), 0o660, "no-such-group-here"); err == nil || !strings.Contains(err.Error(), "no-such-group-here") {
 		t.Errorf("unknown group: %v", err)
 	}
-	if err := f.server.Serve(t.Context(), filepath.Join(dir, strings.Repeat("x", 200)), 0o660, ""); err == nil {
+	if _, err := engine.Listen(t.Context(), filepath.Join(dir, strings.Repeat("x", 200)), 0o660, ""); err == nil {
 		t.Error("a name too long for a socket was accepted")
 	}
 }

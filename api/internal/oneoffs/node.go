@@ -21,9 +21,7 @@ const nodePath = "/satl/v1/run"
 
 // NodeRoutes registers the route that this node serves to managers.
 func (h *Handler) NodeRoutes(r httpx.Router) {
-	if h.Create != nil {
-		r.WhileLoading().Post(nodePath, h.serveOrder)
-	}
+	r.WhileLoading().Post(nodePath, h.serveOrder)
 }
 
 func (h *Handler) serveOrder(w http.ResponseWriter, r *http.Request) error {

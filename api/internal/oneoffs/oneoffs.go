@@ -44,16 +44,14 @@ type Handler struct {
 	Writer    objects.ServiceWriter
 	CopyImage func(ctx context.Context, nodeID, ref string) error
 	// Create creates a container on this node, and Grant gives that of any node an address in an overlay
-	// network. If they are nil, there are no routes.
+	// network.
 	Create func(ctx context.Context, o oneoff.Order) (oneoff.Container, error)
 	Grant  func(ctx context.Context, nodeID, networkID, containerID string) error
 }
 
 // Routes registers the route. Unlike other requests to managers, it has no time limit.
 func (h *Handler) Routes(r httpx.Router) {
-	if h.Grant != nil {
-		r.Post("/satl/v1/services/{id}/run", h.run)
-	}
+	r.Post("/satl/v1/services/{id}/run", h.run)
 }
 
 func (h *Handler) run(w http.ResponseWriter, r *http.Request) error {

@@ -40,7 +40,7 @@ type Containers interface {
 type Handler struct {
 	Cluster      Cluster
 	Containers   Containers
-	OverrideStop func(containerID string, o executor.StopOverride) error // may be nil
+	OverrideStop func(containerID string, o executor.StopOverride) error
 }
 
 // Routes registers the routes for clients.
@@ -110,9 +110,7 @@ func (h *Handler) NodeRoutes(r httpx.Router) {
 	r = r.WhileLoading()
 	r.Get(nodePath+"{id}/top", h.topHere)
 	r.Post(nodePath+"{id}/signal", h.signalHere)
-	if h.OverrideStop != nil {
-		r.Post(nodePath+"{id}/stop-override", h.overrideStopHere)
-	}
+	r.Post(nodePath+"{id}/stop-override", h.overrideStopHere)
 }
 
 func (h *Handler) topHere(w http.ResponseWriter, r *http.Request) error {

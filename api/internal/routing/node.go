@@ -73,9 +73,6 @@ func (h *Handler) NodeRoutes(r httpx.Router) {
 
 // report answers a question for this node.
 func (h *Handler) report(ctx context.Context, q question) (r report, err error) {
-	if h.Table == nil {
-		return r, nil
-	}
 	// First, so that the flush covers the withdrawal of each task that is not listed.
 	for _, id := range q.Stopping {
 		if c, known := h.Table.Choice(swarmspec.ContainerID(id)); known && c.Picked() && !c.LastResort() {

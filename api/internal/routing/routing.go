@@ -43,8 +43,8 @@ type Cluster interface {
 // Handler serves the state of the routing.
 type Handler struct {
 	Cluster Cluster
-	Table   Table   // nil: this node has no obstacles
-	Ruleset Ruleset // may be nil
+	Table   Table
+	Ruleset Ruleset // nil unless pf redirects
 	Log     *slog.Logger
 }
 

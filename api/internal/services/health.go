@@ -22,7 +22,6 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/condition"
 	"satld/internal/model/liveness"
-	"satld/internal/util/fault"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -133,9 +132,6 @@ func (h *Handler) askNodes(ctx context.Context, view objects.ServiceView) []satl
 	}
 	out := LocalHealth(h.Containers.List(), view.Service.ID)
 	delete(nodes, h.Cluster.NodeID())
-	if h.AskPeer == nil {
-		return out
-	}
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	var mu sync.Mutex
@@ -282,13 +278,7 @@ type Apps interface {
 	All() []apps.Verdict
 }
 
-// errNoApps is the answer of a daemon without Apps.
-var errNoApps = fault.NotSupported("application health is not available on this daemon")
-
 func (h *Handler) listApps(w http.ResponseWriter, _ *http.Request) error {
-	if h.Apps == nil {
-		return errNoApps
-	}
 	out := []satl.App{}
 	for _, v := range h.Apps.All() {
 		out = append(out, satl.App(v))
@@ -298,18 +288,12 @@ func (h *Handler) listApps(w http.ResponseWriter, _ *http.Request) error {
 
 // inspectApp returns one verdict, always with status 200.
 func (h *Handler) inspectApp(w http.ResponseWriter, r *http.Request) error {
-	if h.Apps == nil {
-		return errNoApps
-	}
 	return httpx.WriteJSON(w, http.StatusOK, satl.App(h.Apps.Get(httpx.PathVar(r, "name"))))
 }
 
 // appHealth returns one verdict, with status 503 for an unhealthy application, as load
 // balancers expect.
 func (h *Handler) appHealth(w http.ResponseWriter, r *http.Request) error {
-	if h.Apps == nil {
-		return errNoApps
-	}
 	h.Apps.Get(httpx.PathVar(r, "name")).Answer(w)
 	return nil
 }

@@ -59,12 +59,12 @@ type Handler struct {
 	Networks   *networkops.Catalog
 	Admit      *admit.Checker
 	Containers interface{ List() []executor.Snapshot }
-	Apps       Apps                                                                           // nil: not available
-	AskPeer    func(ctx context.Context, nodeID, serviceID string) ([]satl.TaskHealth, error) // may be nil
+	Apps       Apps
+	AskPeer    func(ctx context.Context, nodeID, serviceID string) ([]satl.TaskHealth, error)
 	Observed   func(taskID string) peers.Verdict
 	Choice     func(containerID string) (c condition.Choice, known bool)
 	Examiner   diagnosis.Examiner
-	Evidence   func(ctx context.Context, taskIDs []string) map[string]healthcheck.Evidence // of this node's tasks; may be nil
+	Evidence   func(ctx context.Context, taskIDs []string) map[string]healthcheck.Evidence // of this node's tasks
 	Log        *slog.Logger
 
 	// Obstacles is routing.Handler.Known.

@@ -90,9 +90,6 @@ func (h *Handler) showCause(ctx context.Context, serviceID string, tasks []swarm
 // NodeRoutes registers the routes that this node serves to managers.
 func (h *Handler) NodeRoutes(r httpx.Router) {
 	r.Post(replacedPath, h.serveReplaced)
-	if h.Evidence == nil {
-		return
-	}
 	r.WhileLoading().Post(diagnosis.EvidencePath, func(w http.ResponseWriter, r *http.Request) error {
 		var taskIDs []string
 		if err := httpx.DecodeJSON(w, r, &taskIDs); err != nil {

@@ -17,10 +17,10 @@ import (
 // Machine serves what concerns this node's machine: the health of its ports, its shutdown, and its daemon's
 // configuration and profiles. None of them needs the cluster.
 type Machine struct {
-	Ports    *porthealth.Checker                                     // may be nil
-	Shutdown func(ctx context.Context, asked shutdown.Request) error // may be nil
-	Progress func() satl.ShutdownProgress                            // may be nil
-	Reload   func(ctx context.Context) error                         // may be nil
+	Ports    *porthealth.Checker
+	Shutdown func(ctx context.Context, asked shutdown.Request) error
+	Progress func() satl.ShutdownProgress
+	Reload   func(ctx context.Context) error
 }
 
 // Routes registers the routes.
@@ -34,16 +34,10 @@ func (h *Machine) Routes(r httpx.Router) {
 }
 
 func (h *Machine) reload(w http.ResponseWriter, r *http.Request) error {
-	if h.Reload == nil {
-		return fault.NotSupported("a reload is not available on this daemon")
-	}
 	return httpx.NoContent(w, h.Reload(r.Context()))
 }
 
 func (h *Machine) portHealth(w http.ResponseWriter, r *http.Request) error {
-	if h.Ports == nil {
-		return fault.NotSupported("the health of ports is not available on this daemon")
-	}
 	p, err := porthealth.ParsePort(httpx.PathVar(r, "port"))
 	if err != nil {
 		return err
@@ -53,9 +47,6 @@ func (h *Machine) portHealth(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *Machine) shutDown(w http.ResponseWriter, r *http.Request) (err error) {
-	if h.Shutdown == nil {
-		return fault.NotSupported("a shutdown is not available on this daemon")
-	}
 	var asked shutdown.Request
 	if asked.Timeout, err = queryDuration(r, "timeout", shutdown.MinTimeout); err != nil {
 		return err
@@ -67,9 +58,6 @@ func (h *Machine) shutDown(w http.ResponseWriter, r *http.Request) (err error) {
 }
 
 func (h *Machine) shutdownProgress(w http.ResponseWriter, _ *http.Request) error {
-	if h.Progress == nil {
-		return fault.NotSupported("a shutdown is not available on this daemon")
-	}
 	return httpx.WriteJSON(w, http.StatusOK, h.Progress())
 }
 

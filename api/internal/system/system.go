@@ -75,8 +75,8 @@ type Handler struct {
 	NetworkPool                       netip.Prefix
 	Debug                             bool
 	SecurityOptions                   []string
-	Warnings                          func() []string // may be nil
-	TrafficStatus                     func() string   // may be nil
+	Warnings                          func() []string
+	TrafficStatus                     func() string
 
 	Host        hostfacts.Facts
 	Started     time.Time
@@ -193,15 +193,11 @@ func (h *Handler) info(w http.ResponseWriter, r *http.Request) error {
 	defer cancel()
 	info.Swarm = h.swarmInfo(ctx)
 	info.Warnings = info.Swarm.Warnings
-	if h.Warnings != nil {
-		for _, w := range h.Warnings() {
-			info.Warnings = append(info.Warnings, "WARNING: "+w)
-		}
+	for _, w := range h.Warnings() {
+		info.Warnings = append(info.Warnings, "WARNING: "+w)
 	}
-	if h.TrafficStatus != nil {
-		if problems := h.TrafficStatus(); problems != "" {
-			info.Warnings = append(info.Warnings, "WARNING: published ports: "+problems)
-		}
+	if problems := h.TrafficStatus(); problems != "" {
+		info.Warnings = append(info.Warnings, "WARNING: published ports: "+problems)
 	}
 	info.Warnings = escape.Lines(info.Warnings)
 	return httpx.WriteJSON(w, http.StatusOK, &info)

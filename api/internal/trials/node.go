@@ -111,9 +111,7 @@ func awaitSilence(ctx context.Context, n nodeapi.Node) error {
 
 // NodeRoutes registers the route that this node serves to managers.
 func (h *Handler) NodeRoutes(r httpx.Router) {
-	if h.Try != nil {
-		r.WhileLoading().Post(nodePath, h.serveOrder)
-	}
+	r.WhileLoading().Post(nodePath, h.serveOrder)
 }
 
 func (h *Handler) serveOrder(w http.ResponseWriter, r *http.Request) error {

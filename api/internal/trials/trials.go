@@ -39,7 +39,7 @@ type Handler struct {
 	Cluster Cluster
 	Gate    access.Gate
 	Images  admit.Images
-	// Try runs the probes of a spec against a task of this node. It may be nil.
+	// Try runs the probes of a spec against a task of this node.
 	Try func(ctx context.Context, taskID string, spec healthcheck.Spec) ([]healthcheck.Trial, error)
 }
 

@@ -18,6 +18,7 @@ import (
 
 	"satld/api"
 	"satld/api/apps"
+	"satld/api/history"
 	"satld/api/satl"
 	"satld/cluster"
 	"satld/cluster/imagecopy"
@@ -26,6 +27,8 @@ import (
 	"satld/cluster/volumeops"
 	"satld/executor"
 	"satld/healthcheck"
+	"satld/internal/host/imageuse"
+	"satld/internal/host/registries"
 	"satld/internal/model/events"
 	"satld/internal/util/loop"
 	"satld/network"
@@ -47,6 +50,7 @@ type daemon struct {
 	exec    *executor.Executor
 	node    *cluster.Node
 	api     *api.Server
+	apps    *apps.Cache
 	bridges *networkops.Operator
 	changes *storeevents.Watcher
 	metrics *prometheus.Registry
@@ -107,13 +111,16 @@ func (d *daemon) open(ctx context.Context) (err error) {
 	}
 	d.bridges = networkops.New(d.node, networks, d.exec, network.DefaultName, log)
 	d.changes = &storeevents.Watcher{Cluster: d.node, Events: events, Log: log}
+	d.apps = apps.New(apps.Options{List: apps.FromNode(d.exec.List), OnPass: d.exec.SetAppHealth, Logger: log})
 	d.api = api.New(api.Config{
 		NetworkOps: d.bridges, VolumeOps: &volumeops.Operator{Cluster: d.node, CopyImage: imagecopy.New(d.node, log).Copy},
 		VolumeCatalog: &volumeops.Catalog{Cluster: d.node, Volumes: measuredVolumes{d.volumes, d.m}, Containers: d.exec, NodeName: name, Log: log},
 		Cluster:       d.node, Containers: d.exec, Images: apiImages{own: fakeImages{d: d}}, Volumes: measuredVolumes{d.volumes, d.m}, Events: events,
 		Observed: d.node.Verdict, Choice: d.table.Choice, Routes: d.table, Evidence: d.exec.Evidence, TryProbes: d.exec.TryProbes, Root: dir, NodeName: name, Metrics: d.metrics, Logger: log,
 		PortBusy: func(string, uint32) bool { return false }, Webhooks: webhook{d},
-		CreateOneOff: d.exec.CreateOneOff, GrantAddress: d.node.GrantAddress,
+		CreateOneOff: d.exec.CreateOneOff, GrantAddress: d.node.GrantAddress, OverrideStop: d.exec.OverrideStop, Apps: d.apps, Version: "dev",
+		History: new(history.Recorder), Deploys: new(history.Deploys), ImageUse: new(imageuse.Ledger), Registries: registries.New(registries.Config{}),
+		Warnings: func() []string { return nil }, FilterProblem: func() string { return "" }, TrafficStatus: func() string { return "" },
 		PeerHealth: func(ctx context.Context, nodeID, serviceID string) (health []satl.TaskHealth, err error) {
 			err = d.node.AskHealth(ctx, nodeID, serviceID, &health)
 			return health, err
@@ -125,8 +132,7 @@ func (d *daemon) open(ctx context.Context) (err error) {
 
 func (d *daemon) run() {
 	stopLower := d.start(d.monitor.Run, d.table.Run, func(ctx context.Context) error { d.volumes.Resume(ctx); return nil })
-	applications := apps.New(apps.Options{List: apps.FromNode(d.exec.List), OnPass: d.exec.SetAppHealth, Logger: d.logger()})
-	stopUpper := d.start(d.node.Run, d.bridges.Run, d.changes.Run, d.api.Run, d.serveAPI, applications.Run)
+	stopUpper := d.start(d.node.Run, d.bridges.Run, d.changes.Run, d.api.Run, d.serveAPI, d.apps.Run)
 	d.stop = func() {
 		stopUpper()
 		d.exec.Close()
