@@ -2,25 +2,7 @@
 
 package satl
 
-import (
-	"time"
-
-	"satld/internal/model/volumeapi"
-)
-
-// Types that nodes also send to each other.
-type (
-	// Volume is [volumeapi.Volume].
-	Volume = volumeapi.Volume
-	// VolumeUser is [volumeapi.VolumeUser].
-	VolumeUser = volumeapi.VolumeUser
-	// VolumeWaiter is [volumeapi.VolumeWaiter].
-	VolumeWaiter = volumeapi.VolumeWaiter
-	// RollbackVolume is [volumeapi.RollbackVolume].
-	RollbackVolume = volumeapi.RollbackVolume
-	// VolumeProgress is [volumeapi.VolumeProgress].
-	VolumeProgress = volumeapi.VolumeProgress
-)
+import "time"
 
 // VolumeSnapshot is an element of the response of GET /satl/v1/volumes/{name}/snapshots, and the
 // response to a request for a new one.

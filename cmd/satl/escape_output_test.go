@@ -13,6 +13,7 @@ import (
 	"satld/api/satl"
 	"satld/cmd/satl/internal/connection"
 	"satld/cmd/satl/internal/daemontest"
+	"satld/internal/model/volumeapi"
 )
 
 func TestDockerCommandsEscapeText(t *testing.T) {
@@ -30,7 +31,7 @@ func TestDockerCommandsEscapeText(t *testing.T) {
 		"GET /images/x/history":     []image.HistoryResponseItem{{CreatedBy: raw, Comment: raw}},
 		"GET /containers/x/top":     container.TopResponse{Titles: []string{"CMD"}, Processes: [][]string{{raw}}},
 		"GET /containers/x/changes": []container.FilesystemChange{{Path: raw}},
-		"GET /satl/v1/volumes":      []satl.Volume{{Labels: meta.Labels}},
+		"GET /satl/v1/volumes":      []volumeapi.Volume{{Labels: meta.Labels}},
 	})
 	for line, want := range map[string]string{
 		"service inspect --pretty x": text, "node inspect --pretty x": text, "secret inspect -f pretty x": text, "config inspect --pretty x": text,

@@ -16,9 +16,9 @@ import (
 	"github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/api/satl"
 	"satld/cmd/satl/internal/apiclient"
 	"satld/internal/model/remedy"
+	"satld/internal/model/volumeapi"
 )
 
 // use returns a test for the specs that use an object, or nil if the error is not about its users.
@@ -108,7 +108,7 @@ func fullNameHint(docker command.Cli, list func(context.Context, command.Cli) ([
 }
 
 func volumeNames(ctx context.Context, docker command.Cli) (names []string, err error) {
-	var volumes []satl.Volume
+	var volumes []volumeapi.Volume
 	err = apiclient.Call(ctx, docker, http.MethodGet, "/volumes", nil, &volumes)
 	for _, v := range volumes {
 		names = append(names, v.Name)

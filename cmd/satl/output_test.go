@@ -21,6 +21,7 @@ import (
 	"satld/cmd/satl/internal/connection"
 	"satld/cmd/satl/internal/daemontest"
 	"satld/cmd/satl/internal/exit"
+	"satld/internal/model/volumeapi"
 )
 
 func TestOutputCannotControlTheTerminal(t *testing.T) {
@@ -36,7 +37,7 @@ func TestOutputCannotControlTheTerminal(t *testing.T) {
 	status.Problems = []string{raw}
 	d, _ := daemontest.Answering(t, map[string]any{
 		"GET /satl/v1/status":  status,
-		"GET /satl/v1/volumes": []satl.Volume{{Name: "data", Node: raw, Labels: map[string]string{"a": raw}, Problem: raw}},
+		"GET /satl/v1/volumes": []volumeapi.Volume{{Name: "data", Node: raw, Labels: map[string]string{"a": raw}, Problem: raw}},
 		"GET /satl/v1/apps":    []satl.App{app}, "GET /satl/v1/apps/shop": app,
 		"GET /satl/v1/services/web":        satl.Service{Budget: budget, Explain: satl.Explanation{Warnings: []string{raw}}},
 		"GET /satl/v1/services/web/health": satl.Health{Name: raw, Budget: budget, Tasks: []satl.TaskHealth{{Name: raw, Node: raw, Verdict: raw, Why: raw, Flapping: raw}}},

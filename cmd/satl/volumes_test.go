@@ -20,17 +20,18 @@ import (
 	"satld/api/satl"
 	"satld/cmd/satl/internal/connection"
 	"satld/cmd/satl/internal/daemontest"
+	"satld/internal/model/volumeapi"
 )
 
 func TestVolumeList(t *testing.T) {
 	t.Parallel()
 	last := time.Now().Add(-130 * time.Minute)
-	d, _ := daemontest.Answering(t, map[string]any{"GET /satl/v1/volumes": []satl.Volume{
+	d, _ := daemontest.Answering(t, map[string]any{"GET /satl/v1/volumes": []volumeapi.Volume{
 		{Name: "shop_data", NodeID: "id1", Node: "n1", Size: 1500000, Labels: map[string]string{"tier": "db", "a": "b"}, Snapshots: 3, Last: &last,
-			Users: []satl.VolumeUser{{Name: "shop_db.1", Running: true}, {Name: "backup"}, {Name: "shop_db.1"}}},
+			Users: []volumeapi.VolumeUser{{Name: "shop_db.1", Running: true}, {Name: "backup"}, {Name: "shop_db.1"}}},
 		{Name: "old", NodeID: "id2", Node: "n2", Size: -1, Problem: "node n2 is down: start it"},
-		{Name: "lost", Size: -1, Problem: "it is lost", Waiting: []satl.VolumeWaiter{{Name: "web.2", Reason: "it is lost"}}},
-		{Name: "logs", Node: "n1", Waiting: []satl.VolumeWaiter{{Name: "web.1", Reason: "node n1 is drained: run 'satl node update --availability active n1'"}}},
+		{Name: "lost", Size: -1, Problem: "it is lost", Waiting: []volumeapi.VolumeWaiter{{Name: "web.2", Reason: "it is lost"}}},
+		{Name: "logs", Node: "n1", Waiting: []volumeapi.VolumeWaiter{{Name: "web.1", Reason: "node n1 is drained: run 'satl node update --availability active n1'"}}},
 	}})
 	trouble := []string{"old: node n2 is down: start it\n", "web.1 waits for logs: node n1 is drained: run 'satl node update --availability active n1'\n",
 		"start it\nweb.2 waits for lost: it is lost\n"}
@@ -75,7 +76,7 @@ func TestVolumeListHasDockersFormats(t *testing.T) {
 	if err := json.Unmarshal([]byte(docker.String()), &fields); err != nil || len(fields) == 0 {
 		t.Fatalf("%s: %v", &docker, err)
 	}
-	d, _ := daemontest.Answering(t, map[string]any{"GET /satl/v1/volumes": []satl.Volume{{Name: "data", Mountpoint: "/v/data", Users: []satl.VolumeUser{{}}}}})
+	d, _ := daemontest.Answering(t, map[string]any{"GET /satl/v1/volumes": []volumeapi.Volume{{Name: "data", Mountpoint: "/v/data", Users: []volumeapi.VolumeUser{{}}}}})
 	var keys []string
 	var columns string
 	for field := range fields {
@@ -100,7 +101,7 @@ func TestVolumeListHasDockersFormats(t *testing.T) {
 func TestVolumeListOfWorker(t *testing.T) {
 	t.Parallel()
 	limit := map[string]string{"size": "10g"}
-	d, _ := daemontest.Answering(t, map[string]any{"GET /satl/v1/volumes": []satl.Volume{
+	d, _ := daemontest.Answering(t, map[string]any{"GET /satl/v1/volumes": []volumeapi.Volume{
 		{Name: "data", Size: 1 << 30, Options: limit, Warnings: []string{"the last scheduled snapshot failed: no space left"}}, {Name: "new", Size: -1, Options: limit},
 	}})
 	d.Swarm = "active/worker"
@@ -117,8 +118,8 @@ func TestVolumeSnapshotCommands(t *testing.T) {
 		"GET /satl/v1/volumes/data/snapshots": []satl.VolumeSnapshot{
 			{Name: "before-update", Created: time.Now().Add(-190 * time.Minute)}, {Name: "daily-1", Created: time.Now(), Schedule: "daily"}},
 		"DELETE /satl/v1/volumes/data/snapshots/a": nil,
-		"POST /satl/v1/volumes/data/clone":         satl.Volume{Name: "copy"},
-		"POST /satl/v1/volumes/data/update":        satl.Volume{Name: "data"},
+		"POST /satl/v1/volumes/data/clone":         volumeapi.Volume{Name: "copy"},
+		"POST /satl/v1/volumes/data/update":        volumeapi.Volume{Name: "data"},
 	})
 	sends := func(request, want string) {
 		t.Helper()
@@ -155,7 +156,7 @@ func TestVolumeCreateWithSchedule(t *testing.T) {
 // A move and a rollback show their progress on stderr, and end with the result of the daemon.
 func TestVolumeProgress(t *testing.T) {
 	t.Parallel()
-	answers := map[string][]satl.VolumeProgress{
+	answers := map[string][]volumeapi.VolumeProgress{
 		"/satl/v1/volumes/data/move":     {{Status: "copying"}, {Bytes: 5}, {Status: "copying", Bytes: 10}, {Status: "starting shop_db.1", Down: 1300 * time.Millisecond}, {Done: true}},
 		"/satl/v1/volumes/data/rollback": {{Status: "stopping tasks"}, {Error: "volume data has no snapshot x"}},
 		"/satl/v1/volumes/idle/move":     {{Done: true}},

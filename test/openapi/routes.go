@@ -11,6 +11,7 @@ import (
 	"satld/api/satl"
 	"satld/internal/host/porthealth"
 	"satld/internal/model/oneoff"
+	"satld/internal/model/volumeapi"
 )
 
 // route is what the types cannot say about a request.
@@ -50,7 +51,7 @@ func header(name, value string) parameter {
 var (
 	archive  = body{binary: []string{mediaTar}}
 	backup   = body{binary: []string{mediaTar, mediaBinary}}
-	progress = body{json: reflect.TypeFor[satl.VolumeProgress](), lines: true}
+	progress = body{json: reflect.TypeFor[volumeapi.VolumeProgress](), lines: true}
 
 	volumeNode = query("node", "Selects a node, if several have a volume of that name.")
 )
@@ -311,7 +312,7 @@ var routes = []route{
 	{
 		request: "GET /volumes", id: "listVolumes", summary: "List the volumes of all nodes, with their users",
 		details: "A worker knows only its own volumes.",
-		status:  200, out: jsonOf[[]satl.Volume](),
+		status:  200, out: jsonOf[[]volumeapi.Volume](),
 	},
 	{
 		request: "GET /volumes/{volume}", id: "inspectVolume", summary: "Show a volume in Docker's format",
@@ -341,12 +342,12 @@ var routes = []route{
 	{
 		request: "POST /volumes/{volume}/clone", id: "cloneVolume", summary: "Copy a volume or a snapshot to a new volume",
 		params: []parameter{volumeNode},
-		in:     jsonOf[satl.CloneVolume](), status: 201, out: jsonOf[satl.Volume](),
+		in:     jsonOf[satl.CloneVolume](), status: 201, out: jsonOf[volumeapi.Volume](),
 	},
 	{
 		request: "POST /volumes/{volume}/update", id: "updateVolume", summary: "Change labels and options",
 		params: []parameter{volumeNode},
-		in:     jsonOf[satl.UpdateVolume](), status: 200, out: jsonOf[satl.Volume](),
+		in:     jsonOf[satl.UpdateVolume](), status: 200, out: jsonOf[volumeapi.Volume](),
 	},
 	{
 		request: "POST /volumes/{volume}/move", id: "moveVolume", summary: "Move a volume to another node",
@@ -358,7 +359,7 @@ var routes = []route{
 		request: "POST /volumes/{volume}/rollback", id: "rollBackVolume", summary: "Return a volume to a snapshot",
 		details: "The response has a JSON object on each line. The last one has Done or Error.",
 		params:  []parameter{volumeNode},
-		in:      jsonOf[satl.RollbackVolume](), status: 200, out: progress,
+		in:      jsonOf[volumeapi.RollbackVolume](), status: 200, out: progress,
 	},
 	{
 		request: "GET /volumes/{volume}/export", id: "exportVolume", summary: "Return the files as a tar archive",
@@ -368,6 +369,6 @@ var routes = []route{
 	{
 		request: "POST /volumes/{volume}/import", id: "importVolume", summary: "Create a volume from a tar archive",
 		params: []parameter{query("node", "The node that gets the volume."), repeated("label", "A label, as KEY=VALUE."), repeated("option", "A driver option, as KEY=VALUE.")},
-		in:     archive, status: 201, out: jsonOf[satl.Volume](),
+		in:     archive, status: 201, out: jsonOf[volumeapi.Volume](),
 	},
 }

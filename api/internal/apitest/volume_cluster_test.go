@@ -18,10 +18,10 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	engine "satld/api"
-	"satld/api/satl"
 	"satld/cluster"
 	"satld/executor"
 	"satld/internal/model/taskstate"
+	"satld/internal/model/volumeapi"
 	"satld/volume"
 )
 
@@ -71,7 +71,7 @@ func TestVolumesOfCluster(t *testing.T) {
 	list := func(f *fixture) (text string) {
 		t.Helper()
 		status, _, body := f.do(t, http.MethodGet, "/satl/v1/volumes", "")
-		var volumes []satl.Volume
+		var volumes []volumeapi.Volume
 		if err := json.Unmarshal([]byte(body), &volumes); err != nil || status != http.StatusOK {
 			t.Fatalf("status %d, %v: %s", status, err, body)
 		}
@@ -133,7 +133,7 @@ func TestListAfterMove(t *testing.T) {
 		t.Fatal(err)
 	}
 	list := func() (nodes []string) {
-		for _, v := range getJSON[[]satl.Volume](t, manager, http.StatusOK, http.MethodGet, "/satl/v1/volumes", "") {
+		for _, v := range getJSON[[]volumeapi.Volume](t, manager, http.StatusOK, http.MethodGet, "/satl/v1/volumes", "") {
 			if v.Name == "moved" {
 				nodes = append(nodes, v.Node)
 			}

@@ -19,6 +19,7 @@ import (
 
 	"satld/api/satl"
 	"satld/executor"
+	"satld/internal/model/volumeapi"
 	"satld/test/testutil"
 	"satld/volume"
 )
@@ -65,21 +66,21 @@ func TestLocalVolumes(t *testing.T) {
 	if list := getJSON[[]satl.VolumeSnapshot](t, f, 200, "GET", data+"/snapshots", ""); len(list) != 2 || list[1].Name != second.Name {
 		t.Errorf("snapshots %+v", list)
 	}
-	list := getJSON[[]satl.Volume](t, f, 200, "GET", "/satl/v1/volumes", "")
+	list := getJSON[[]volumeapi.Volume](t, f, 200, "GET", "/satl/v1/volumes", "")
 	if len(list) != 1 || list[0].Name != "data" || list[0].Storage != "directory" || list[0].Size != 5 || list[0].Snapshots != 2 ||
 		!strings.Contains(list[0].Mountpoint, "/data") || list[0].Last == nil || !list[0].Last.Equal(second.Created) || list[0].Labels["tier"] != "back" ||
-		len(list[0].Users) != 1 || list[0].Users[0] != (satl.VolumeUser{ID: "c1", Name: "db.1", TaskID: "xyz", Running: true}) {
+		len(list[0].Users) != 1 || list[0].Users[0] != (volumeapi.VolumeUser{ID: "c1", Name: "db.1", TaskID: "xyz", Running: true}) {
 		t.Errorf("list %+v", list)
 	}
 	f.must(t, 204, "DELETE", data+"/snapshots/"+second.Name, "")
-	updated := getJSON[satl.Volume](t, f, 200, "POST", data+"/update", `{"AddLabels":{"satl.volume.snapshots":"hourly:2"},"RemoveLabels":["tier"]}`)
+	updated := getJSON[volumeapi.Volume](t, f, 200, "POST", data+"/update", `{"AddLabels":{"satl.volume.snapshots":"hourly:2"},"RemoveLabels":["tier"]}`)
 	if len(updated.Labels) != 1 || updated.Labels[volume.LabelSchedule] != "hourly:2" {
 		t.Errorf("updated %+v", updated)
 	}
-	if updated := getJSON[satl.Volume](t, f, 200, "POST", data+"/update", `{"Options":{"size":"0"}}`); updated.Options["size"] != "0" || len(updated.Labels) != 1 {
+	if updated := getJSON[volumeapi.Volume](t, f, 200, "POST", data+"/update", `{"Options":{"size":"0"}}`); updated.Options["size"] != "0" || len(updated.Labels) != 1 {
 		t.Errorf("updated %+v", updated)
 	}
-	if clone := getJSON[satl.Volume](t, f, 201, "POST", data+"/clone", `{"Name":"copy","Snapshot":"first"}`); clone.Name != "copy" {
+	if clone := getJSON[volumeapi.Volume](t, f, 201, "POST", data+"/clone", `{"Name":"copy","Snapshot":"first"}`); clone.Name != "copy" {
 		t.Errorf("clone %+v", clone)
 	}
 	for _, c := range []struct {
@@ -122,7 +123,7 @@ func TestVolumeTrouble(t *testing.T) {
 		}
 	}
 	f.volumes.SetScheduleError("late", errors.New("no space left"))
-	list := getJSON[[]satl.Volume](t, f, 200, "GET", "/satl/v1/volumes", "")
+	list := getJSON[[]volumeapi.Volume](t, f, 200, "GET", "/satl/v1/volumes", "")
 	if len(list) != 2 || !strings.Contains(list[0].Problem, "_data is missing: restore it") || list[0].Size != -1 ||
 		list[1].Problem != "" || !slices.Equal(list[1].Warnings, []string{"the last scheduled snapshot failed: no space left"}) {
 		t.Errorf("list %+v", list)
@@ -132,7 +133,7 @@ func TestVolumeTrouble(t *testing.T) {
 	}
 	f.refused(t, 409, "remove late: volume is in use - [c1] (name-of-c1)", "DELETE", "/volumes/late", "")
 	f.volumes.SetScheduleError("late", nil)
-	if list := getJSON[[]satl.Volume](t, f, 200, "GET", "/satl/v1/volumes", ""); len(list) != 2 || len(list[1].Warnings) != 0 {
+	if list := getJSON[[]volumeapi.Volume](t, f, 200, "GET", "/satl/v1/volumes", ""); len(list) != 2 || len(list[1].Warnings) != 0 {
 		t.Errorf("after a successful snapshot: %+v", list)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/internal/model/replica"
+	"satld/internal/model/volumeapi"
 	"satld/internal/store/limits"
 	"satld/internal/util/fault"
 	"satld/volume"
@@ -108,7 +109,7 @@ func (h *Handler) importArchive(w http.ResponseWriter, r *http.Request) error {
 
 // announceCopy describes an imported or cloned volume. It first tells the leader about the replicas of such a
 // volume, because a deploy may follow at once.
-func (h *Handler) announceCopy(ctx context.Context, v volume.Volume) satl.Volume {
+func (h *Handler) announceCopy(ctx context.Context, v volume.Volume) volumeapi.Volume {
 	out := h.Catalog.Describe(v)
 	if len(replica.MarksIn(v.Labels)) == 0 {
 		return out

@@ -19,6 +19,7 @@ import (
 	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/cluster/volumeops"
+	"satld/internal/model/volumeapi"
 	"satld/internal/util/fault"
 )
 
@@ -78,7 +79,7 @@ func (h *Handler) send(w http.ResponseWriter, r *http.Request, nodeID string, la
 // rollback returns a volume to a snapshot. In a cluster the leader does that, because it can stop
 // tasks.
 func (h *Handler) rollback(w http.ResponseWriter, r *http.Request) error {
-	var in satl.RollbackVolume
+	var in volumeapi.RollbackVolume
 	if err := httpx.DecodeJSON(w, r, &in); err != nil {
 		return err
 	}
@@ -91,7 +92,7 @@ func (h *Handler) rollback(w http.ResponseWriter, r *http.Request) error {
 		return writeProgress(w, func(report volumeops.Report) error {
 			err := h.Volumes.Rollback(context.WithoutCancel(r.Context()), name, in.Snapshot, in.Force)
 			if err == nil {
-				report(satl.VolumeProgress{Done: true})
+				report(volumeapi.VolumeProgress{Done: true})
 			} else if task := runningTask(h.Catalog.Users(name)); task != "" && errdefs.IsConflict(err) {
 				return fault.Conflict("volume %s is in use by task %s, which only a manager can stop: run this command on a manager", name, task)
 			}
@@ -104,7 +105,7 @@ func (h *Handler) rollback(w http.ResponseWriter, r *http.Request) error {
 }
 
 // runningTask returns the name of a task that runs with a volume, or "".
-func runningTask(users []satl.VolumeUser) string {
+func runningTask(users []volumeapi.VolumeUser) string {
 	for _, u := range users {
 		if u.TaskID != "" && u.Running {
 			return u.Name
@@ -153,7 +154,7 @@ func (h *Handler) lead(w http.ResponseWriter, r *http.Request, nodeID string, in
 	r = r.Clone(r.Context())
 	r.URL.RawQuery = url.Values{"node": {nodeID}}.Encode()
 	r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
-	last, err := json.Marshal(satl.VolumeProgress{Error: fmt.Sprintf("node %s, which led the operation, stopped answering: `satl volume ls` shows where the volume is", h.Catalog.HostOf(leader))})
+	last, err := json.Marshal(volumeapi.VolumeProgress{Error: fmt.Sprintf("node %s, which led the operation, stopped answering: `satl volume ls` shows where the volume is", h.Catalog.HostOf(leader))})
 	if err != nil {
 		return err
 	}
@@ -188,7 +189,7 @@ func (b *bodyWithLast) Read(p []byte) (n int, err error) {
 // first one has a status as usual; a later one is in the last line.
 func writeProgress(w http.ResponseWriter, operate func(volumeops.Report) error) error {
 	var out *httpx.FlushWriter
-	report := func(p satl.VolumeProgress) {
+	report := func(p volumeapi.VolumeProgress) {
 		if out == nil {
 			w.Header().Set("Content-Type", "application/json")
 			out = httpx.NewFlushWriter(w)
@@ -199,11 +200,11 @@ func writeProgress(w http.ResponseWriter, operate func(volumeops.Report) error) 
 	if err == nil || out == nil {
 		return err
 	}
-	report(satl.VolumeProgress{Error: fault.Text(err)})
+	report(volumeapi.VolumeProgress{Error: fault.Text(err)})
 	return nil
 }
 
-func serveList(list func(context.Context) ([]satl.Volume, error)) httpx.HandlerFunc {
+func serveList(list func(context.Context) ([]volumeapi.Volume, error)) httpx.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		volumes, err := list(r.Context())
 		if err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/docker/docker/api/types/volume"
 
 	"satld/api/satl"
+	"satld/internal/model/volumeapi"
 )
 
 // importVolume creates a volume on satld with the files of an archive. If it fails, satld has no volume.
@@ -37,7 +38,7 @@ func (i *Importer) importVolume(ctx context.Context, v *volume.Volume, archive i
 
 // confirmVolumes marks the imported volumes that a service on satld uses: they are never replaced.
 func (i *Importer) confirmVolumes(ctx context.Context, services ...swarm.ServiceSpec) error {
-	var volumes []satl.Volume
+	var volumes []volumeapi.Volume
 	if err := i.Satld(ctx, http.MethodGet, "/volumes", nil, &volumes); err != nil {
 		return err
 	}

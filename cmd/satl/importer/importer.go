@@ -16,6 +16,7 @@ import (
 	"github.com/docker/docker/client"
 
 	"satld/api/satl"
+	"satld/internal/model/volumeapi"
 )
 
 const (
@@ -65,7 +66,7 @@ func (i *Importer) Plan(ctx context.Context) ([]Step, error) {
 	if err := i.src.checkSelection(i.Options); err != nil {
 		return nil, err
 	}
-	var volumes []satl.Volume
+	var volumes []volumeapi.Volume
 	if err := i.Satld(ctx, http.MethodGet, "/volumes", nil, &volumes); err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"satld/api/satl"
 	"satld/internal/host/zfs"
+	"satld/internal/model/volumeapi"
 	"satld/test/fakefreebsd/world"
 	"satld/test/nettest"
 )
@@ -67,7 +68,7 @@ func TestVolumeOfDyingJail(t *testing.T) {
 	if r.mustCall("GET", "/satl/v1/volumes/db/snapshots", nil, &list); len(list) != 1 {
 		t.Fatalf("snapshots %+v", list)
 	}
-	_, progress, err := r.call("POST", "/satl/v1/volumes/db/rollback", satl.RollbackVolume{Snapshot: "auto1"})
+	_, progress, err := r.call("POST", "/satl/v1/volumes/db/rollback", volumeapi.RollbackVolume{Snapshot: "auto1"})
 	if err != nil || !strings.Contains(string(progress), `"Done":true`) {
 		t.Fatalf("rollback: %v\n%s", err, progress)
 	}
@@ -165,7 +166,7 @@ func TestFewRunsOfZFS(t *testing.T) {
 		r.docker("volume", "create", fmt.Sprint("other", i))
 	}
 	r.zfs("snapshot", "zroot/satl/volumes/db1@auto1")
-	var list []satl.Volume
+	var list []volumeapi.Volume
 	atMost(1, "the list of volumes", func() { r.mustCall("GET", "/satl/v1/volumes", nil, &list) })
 	if len(list) != 15 || list[0].Snapshots != 1 || list[0].Size < 0 {
 		t.Errorf("volumes %+v", list)

@@ -18,6 +18,7 @@ import (
 
 	"satld/api/satl"
 	"satld/internal/model/replica"
+	"satld/internal/model/volumeapi"
 	"satld/test/internal/schedule"
 )
 
@@ -73,7 +74,7 @@ func (o *Operator) Do(ctx context.Context, s schedule.Step) error {
 		if err := post(volume+"/snapshots", satl.SnapshotVolume{Name: name}); err != nil {
 			return err
 		}
-		return post(volume+"/rollback", satl.RollbackVolume{Snapshot: name})
+		return post(volume+"/rollback", volumeapi.RollbackVolume{Snapshot: name})
 	case schedule.MoveVolume:
 		return post("/satl/v1/volumes/"+s.Service+"-1/move", satl.MoveVolume{Node: s.Node.String()})
 	case schedule.Drain:

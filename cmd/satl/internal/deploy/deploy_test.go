@@ -28,6 +28,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"satld/api/satl"
+	"satld/internal/model/volumeapi"
 )
 
 // cluster is a daemon in memory, without configs and releases. The ID of an object is its name. It keeps three revisions.
@@ -35,7 +36,7 @@ type cluster struct {
 	client.APIClient
 	networks  []network.Summary
 	nodes     []swarm.Node
-	volumes   []satl.Volume
+	volumes   []volumeapi.Volume
 	secrets   map[string]swarm.SecretSpec
 	revisions map[string][]swarm.ServiceSpec
 	versions  map[string]uint64
@@ -194,7 +195,7 @@ func (c *cluster) call(_ context.Context, _, path string, in, out any) error {
 				return err
 			}
 		}
-	case *[]satl.Volume:
+	case *[]volumeapi.Volume:
 		*out = c.volumes
 	case *[]string:
 		m := in.(*satl.SecretMatch)

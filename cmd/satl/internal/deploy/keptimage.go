@@ -71,12 +71,12 @@ func (q *search) returnsToData(ctx context.Context, u *use) (bool, error) {
 	if !moved || !u.declared.Stores() {
 		return false, nil
 	}
-	var volumes []satl.Volume
+	var volumes []volumeapi.Volume
 	if err := q.daemon.Call(ctx, http.MethodGet, "/volumes", nil, &volumes); err != nil {
 		return false, fmt.Errorf("list volumes: %w", err)
 	}
 	mayExist := func(data traits.Data) bool {
-		matches := func(v satl.Volume) bool { return volumeapi.SourceMatches(data.Mount.Source, v.Name) }
+		matches := func(v volumeapi.Volume) bool { return volumeapi.SourceMatches(data.Mount.Source, v.Name) }
 		return data.Writable() && (data.Kind != traits.Volume || slices.ContainsFunc(volumes, matches))
 	}
 	if !slices.ContainsFunc(u.declared.Data, mayExist) {

@@ -13,6 +13,7 @@ import (
 
 	"satld/api/satl"
 	"satld/internal/model/traits"
+	"satld/internal/model/volumeapi"
 )
 
 func TestServiceWithDataKeepsItsImage(t *testing.T) {
@@ -60,8 +61,8 @@ func TestServiceWithDataKeepsItsImage(t *testing.T) {
 			switch out := out.(type) {
 			case *satl.Service:
 				out.HasData = new(path == "/services/db")
-			case *[]satl.Volume:
-				*out = make([]satl.Volume, 1)
+			case *[]volumeapi.Volume:
+				*out = make([]volumeapi.Volume, 1)
 				(*out)[0].Name = "rows"
 			}
 			return nil

@@ -15,7 +15,6 @@ import (
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/api/satl"
 	"satld/cmd/satl/internal/typo"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/facts"
@@ -33,7 +32,7 @@ var initialOptions = []string{"mode", "nodatacow", "owner"}
 type volumeCheck struct {
 	*Plan
 	// list has the volumes of all nodes. The nodes measure them, so an unchanged file does not call it.
-	list func() ([]satl.Volume, error)
+	list func() ([]volumeapi.Volume, error)
 }
 
 // volumeUse is a named volume that a service mounts.
@@ -57,12 +56,12 @@ func (s Stack) markExternal(spec *swarm.ServiceSpec) {
 
 // checkVolumes returns an error if a service would not get a volume as the file declares it.
 func (p *Plan) checkVolumes(ctx context.Context, file *composetypes.Config) error {
-	c := volumeCheck{p, sync.OnceValues(func() (volumes []satl.Volume, _ error) {
+	c := volumeCheck{p, sync.OnceValues(func() (volumes []volumeapi.Volume, _ error) {
 		if err := p.daemon.Call(ctx, http.MethodGet, "/volumes", nil, &volumes); err != nil {
 			return nil, fmt.Errorf("list volumes: %w", err)
 		}
 		// The list also has the missing volumes that tasks wait for.
-		return slices.DeleteFunc(volumes, func(v satl.Volume) bool { return v.NodeID == "" && len(v.Waiting) > 0 }), nil
+		return slices.DeleteFunc(volumes, func(v volumeapi.Volume) bool { return v.NodeID == "" && len(v.Waiting) > 0 }), nil
 	})}
 	for _, use := range p.volumeUses(file) {
 		var err error
@@ -148,10 +147,12 @@ func (c volumeCheck) checkExternal(ctx context.Context, use volumeUse) error {
 	return fmt.Errorf("volumes.%s: %s\n%s", use.key, problem, steps+".")
 }
 
-func (use volumeUse) matches(v satl.Volume) bool { return volumeapi.SourceMatches(use.source, v.Name) }
+func (use volumeUse) matches(v volumeapi.Volume) bool {
+	return volumeapi.SourceMatches(use.source, v.Name)
+}
 
 // similarVolumes returns the volumes whose names differ by a typo, or by the prefix of a project. The nearest comes first.
-func similarVolumes(name string, volumes []satl.Volume) (similar []string) {
+func similarVolumes(name string, volumes []volumeapi.Volume) (similar []string) {
 	var names []string
 	for _, v := range volumes {
 		names = append(names, v.Name)
@@ -208,7 +209,7 @@ func (c volumeCheck) checkOptions(use volumeUse) error {
 }
 
 // optionsToChange returns what the file has changed and the volume lacks. A removed option has the value "", or 0 for a size.
-func optionsToChange(v satl.Volume, wanted, before map[string]string) map[string]string {
+func optionsToChange(v volumeapi.Volume, wanted, before map[string]string) map[string]string {
 	changed := map[string]string{}
 	for _, name := range volumeapi.ChangedOptions(v.Options, wanted) {
 		if wanted[name] != before[name] && !volumeapi.IsTemplate(wanted[name]) {
@@ -226,7 +227,7 @@ func optionsToChange(v satl.Volume, wanted, before map[string]string) map[string
 }
 
 // describeOptions leaves out the values of o, which can have a password.
-func describeOptions(v satl.Volume, changed map[string]string) string {
+func describeOptions(v volumeapi.Volume, changed map[string]string) string {
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(changed)) {
 		switch {
@@ -242,7 +243,7 @@ func describeOptions(v satl.Volume, changed map[string]string) string {
 }
 
 // changeOptions returns how a service gets a volume with other options. No step removes the volume.
-func changeOptions(v satl.Volume, changed map[string]string) string {
+func changeOptions(v volumeapi.Volume, changed map[string]string) string {
 	update := []string{"volume", "update", "--node", v.Node}
 	for _, name := range slices.Sorted(maps.Keys(changed)) {
 		if slices.Contains(initialOptions, name) {

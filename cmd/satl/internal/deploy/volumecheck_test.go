@@ -9,7 +9,6 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/api/satl"
 	"satld/internal/model/facts"
 	"satld/internal/model/volumeapi"
 )
@@ -36,7 +35,7 @@ func TestExternalVolumes(t *testing.T) {
 	} {
 		cluster := newCluster()
 		cluster.nodes = c.nodes
-		cluster.volumes = []satl.Volume{{Name: "pgdata"}, {Name: "my_blog_uploads"}, {Name: "slot-1"}, {Name: "far", Problem: "node n2 is down"}}
+		cluster.volumes = []volumeapi.Volume{{Name: "pgdata"}, {Name: "my_blog_uploads"}, {Name: "slot-1"}, {Name: "far", Problem: "node n2 is down"}}
 		_, err := cluster.deploy(t, withVolume("external: true, name: '"+c.name+"'"), "", ResolveAlways)
 		if (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) || err != nil && len(cluster.writes) > 0 {
 			t.Errorf("%s: %v, after the writes %q", c.name, err, cluster.writes)
@@ -48,7 +47,7 @@ func TestExternalVolumesAreRecorded(t *testing.T) {
 	const file = `services: {db: {image: app, volumes: ['own:/a', 'lent:/b', 'slot:/c']}, web: {image: app, volumes: ['own:/a']}}
 volumes: {own: {}, lent: {external: true}, slot: {external: true, name: 'pg-{{.Task.Slot}}'}}`
 	c := newCluster()
-	c.volumes = []satl.Volume{{Name: "lent"}, {Name: "pg-1"}}
+	c.volumes = []volumeapi.Volume{{Name: "lent"}, {Name: "pg-1"}}
 	if _, err := c.deploy(t, file, "", ResolveAlways); err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +60,7 @@ volumes: {own: {}, lent: {external: true}, slot: {external: true, name: 'pg-{{.T
 
 func TestAwaitedVolumeDoesNotExist(t *testing.T) {
 	c := newCluster()
-	c.volumes = []satl.Volume{{Name: "data", Waiting: []volumeapi.VolumeWaiter{{Name: "blog_db.1"}}}}
+	c.volumes = []volumeapi.Volume{{Name: "data", Waiting: []volumeapi.VolumeWaiter{{Name: "blog_db.1"}}}}
 	if _, err := c.deploy(t, withVolume("external: true"), "", ResolveAlways); !strings.Contains(fmt.Sprint(err), "no node has") {
 		t.Errorf("got %v", err)
 	}
@@ -69,7 +68,7 @@ func TestAwaitedVolumeDoesNotExist(t *testing.T) {
 
 func TestExternalVolumeOfAStoppedService(t *testing.T) {
 	c, file := newCluster(), withVolume("external: true")
-	c.volumes = []satl.Volume{{Name: "data"}}
+	c.volumes = []volumeapi.Volume{{Name: "data"}}
 	if _, err := c.deploy(t, strings.Replace(file, "image:", "deploy: {replicas: 0}, image:", 1), "", ResolveAlways); err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +107,7 @@ func TestChangedVolumeOptions(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		cluster.volumes, cluster.writes = []satl.Volume{{Name: "shop_data", Node: "n1", Storage: "zfs", Options: c.has}}, nil
+		cluster.volumes, cluster.writes = []volumeapi.Volume{{Name: "shop_data", Node: "n1", Storage: "zfs", Options: c.has}}, nil
 		out, err := cluster.deploy(t, withVolume("driver_opts: {"+c.now+"}"), "", ResolveAlways)
 		if (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) || err != nil && len(cluster.writes) > 0 {
 			t.Errorf("%s: %v, after the writes %q", name, err, cluster.writes)
@@ -121,7 +120,7 @@ func TestChangedVolumeOptions(t *testing.T) {
 
 func TestVolumeThatCannotBeCompared(t *testing.T) {
 	c := newCluster()
-	c.volumes = []satl.Volume{{Name: "shop_data", Node: "n2", Problem: "node n2 is down"}}
+	c.volumes = []volumeapi.Volume{{Name: "shop_data", Node: "n2", Problem: "node n2 is down"}}
 	if out, err := c.deploy(t, withVolume("driver_opts: {size: 1g}"), "", ResolveAlways); err != nil || !strings.Contains(out, "node n2 is down") {
 		t.Errorf("%v: %s", err, out)
 	}

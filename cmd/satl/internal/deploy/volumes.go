@@ -17,7 +17,6 @@ import (
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/api/satl"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/replica"
 	"satld/internal/model/volumeapi"
@@ -47,11 +46,11 @@ type Removed struct {
 }
 
 // ownsUnnamed reports whether a volume is an unnamed one that goes with its service.
-func (r Removed) ownsUnnamed(v satl.Volume) bool {
+func (r Removed) ownsUnnamed(v volumeapi.Volume) bool {
 	return slices.ContainsFunc(r.WithVolumes, func(s swarm.Service) bool { return isUnnamedOf(s, v) })
 }
 
-func isUnnamedOf(s swarm.Service, v satl.Volume) bool {
+func isUnnamedOf(s swarm.Service, v volumeapi.Volume) bool {
 	id := replica.ClaimIn(v.Labels).Replica
 	return id != "" && replica.OfService(s.ID, s.Spec.Labels) == id.First()
 }
@@ -61,7 +60,7 @@ func (d Daemon) WarnOfLeftData(ctx context.Context, removed []swarm.Service) {
 	if len(removed) == 0 {
 		return
 	}
-	var volumes []satl.Volume
+	var volumes []volumeapi.Volume
 	if err := d.Call(ctx, http.MethodGet, "/volumes", nil, &volumes); err != nil {
 		d.warn("cannot check for data in unnamed volumes: %v", err)
 		return
@@ -79,7 +78,7 @@ func (d Daemon) WarnOfLeftData(ctx context.Context, removed []swarm.Service) {
 // RemoveVolumes deletes the volumes that a removed stack has created and that its file declares, and the unnamed ones of
 // its replicas, on all nodes.
 func (d Daemon) RemoveVolumes(ctx context.Context, stack string, declared map[string]composetypes.VolumeConfig, removed Removed) error {
-	var volumes []satl.Volume
+	var volumes []volumeapi.Volume
 	if err := d.Call(ctx, http.MethodGet, "/volumes", nil, &volumes); err != nil {
 		return fmt.Errorf("list volumes: %w", err)
 	}
@@ -115,7 +114,7 @@ func (d Daemon) RemoveVolumes(ctx context.Context, stack string, declared map[st
 	return errors.Join(errs...)
 }
 
-func (d Daemon) removeVolume(ctx context.Context, v satl.Volume) error {
+func (d Daemon) removeVolume(ctx context.Context, v volumeapi.Volume) error {
 	for start := time.Now(); ; {
 		err := d.Call(ctx, http.MethodDelete, "/volumes/"+url.PathEscape(v.Name)+"?node="+url.QueryEscape(v.NodeID), nil, nil)
 		if err == nil || errdefs.IsNotFound(err) {

@@ -15,7 +15,7 @@ import (
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/api/satl"
+	"satld/internal/model/volumeapi"
 )
 
 func TestRemoveVolumes(t *testing.T) {
@@ -23,10 +23,10 @@ func TestRemoveVolumes(t *testing.T) {
 		"data": {}, "lent": {}, "manual": {}, "shared": {Name: "shared"}, "slots": {Name: "slot-{{.Task.Slot}}"},
 		"adopted": {Name: "slot-9", External: composetypes.External{External: true}},
 	}
-	of := func(stack, name, node string) satl.Volume {
-		return satl.Volume{Name: name, NodeID: node, Labels: map[string]string{convert.LabelNamespace: stack}}
+	of := func(stack, name, node string) volumeapi.Volume {
+		return volumeapi.Volume{Name: name, NodeID: node, Labels: map[string]string{convert.LabelNamespace: stack}}
 	}
-	volumes := []satl.Volume{
+	volumes := []volumeapi.Volume{
 		{Name: "shop_data", NodeID: "n0", Problem: "node n0 is down"}, of("shop", "shop_data", "n1"), of("shop", "shop_data", "n2"),
 		of("shop", "slot-1", "n1"), of("shop", "slot-9", "n1"), of("shop", "shop_former", "n1"), of("shop", "shop_lent", "n1"),
 		of("blog", "shared", "n1"), {Name: "shop_manual", NodeID: "n1"},
@@ -37,7 +37,7 @@ func TestRemoveVolumes(t *testing.T) {
 	var removed []string
 	d := Daemon{APIClient: c, Out: io.Discard, Call: func(_ context.Context, method, path string, _, out any) error {
 		if method == http.MethodGet {
-			*out.(*[]satl.Volume) = volumes
+			*out.(*[]volumeapi.Volume) = volumes
 		} else {
 			removed = append(removed, strings.TrimPrefix(path, "/volumes/"))
 		}
@@ -65,7 +65,7 @@ func TestRenamedVolume(t *testing.T) {
 	} {
 		var said strings.Builder
 		d := Daemon{Err: &said, Call: func(_ context.Context, _, _ string, _, out any) error {
-			*out.(*[]satl.Volume) = []satl.Volume{{Name: "data"}, {Name: "restored"}}
+			*out.(*[]volumeapi.Volume) = []volumeapi.Volume{{Name: "data"}, {Name: "restored"}}
 			return nil
 		}}
 		web := &Service{Name: "web", Before: &swarm.Service{Spec: spec("data:/d uncreated:/unused")}, declared: spec(mounts)}

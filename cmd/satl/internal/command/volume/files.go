@@ -17,11 +17,11 @@ import (
 	"github.com/docker/cli/opts"
 	"github.com/spf13/cobra"
 
-	"satld/api/satl"
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/output"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/replica"
+	"satld/internal/model/volumeapi"
 )
 
 // newVolumeExport returns `satl volume export`.
@@ -71,7 +71,7 @@ func newVolumeImport(docker command.Cli) *cobra.Command {
 			return errors.New("cannot read an archive from a terminal: pass a file or redirect the input")
 		}
 		query := url.Values{"label": labels.GetSlice(), "option": options.GetSlice()}
-		var imported satl.Volume
+		var imported volumeapi.Volume
 		if err := apiclient.Call(cmd.Context(), docker, http.MethodPost, volumePath(args[0], "/import", *node, query), in, &imported); err != nil {
 			return err
 		}
@@ -83,7 +83,7 @@ func newVolumeImport(docker command.Cli) *cobra.Command {
 }
 
 // describeCopy prints the warnings about a new copy of a volume, and says who gets the copy of an unnamed one.
-func describeCopy(w io.Writer, v satl.Volume) {
+func describeCopy(w io.Writer, v volumeapi.Volume) {
 	for _, warning := range v.Warnings {
 		output.PrintLine(w, "WARNING: %s", warning)
 	}

@@ -20,6 +20,7 @@ import (
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/output"
 	"satld/internal/host/display"
+	"satld/internal/model/volumeapi"
 )
 
 // newMove returns `satl volume move`.
@@ -54,7 +55,7 @@ afterwards.`,
 	force := cmd.Flags().Bool("force", false, "Also remove newer snapshots, where the file system cannot keep them")
 	node := nodeFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return follow(cmd, docker, "rollback", args[0], *node, satl.RollbackVolume{Snapshot: args[1], Force: *force})
+		return follow(cmd, docker, "rollback", args[0], *node, volumeapi.RollbackVolume{Snapshot: args[1], Force: *force})
 	}
 	return cmd
 }
@@ -91,7 +92,7 @@ func showProgress(out io.Writer, volume, operation string, stream io.Reader) (do
 	last := ""
 	var printed time.Time
 	for {
-		var p satl.VolumeProgress
+		var p volumeapi.VolumeProgress
 		if err := lines.Decode(&p); err != nil {
 			if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 				return "", errors.New("satld stopped answering: 'satl volume ls' shows where the volume is")

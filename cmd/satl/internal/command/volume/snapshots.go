@@ -19,6 +19,7 @@ import (
 	"satld/api/satl"
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/output"
+	"satld/internal/model/volumeapi"
 )
 
 // newSnapshot returns `satl volume snapshot`.
@@ -112,7 +113,7 @@ func newClone(docker command.Cli) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		name, snapshot, _ := strings.Cut(args[0], "@")
 		in := satl.CloneVolume{Name: args[1], Snapshot: snapshot}
-		var clone satl.Volume
+		var clone volumeapi.Volume
 		if err := apiclient.Call(cmd.Context(), docker, http.MethodPost, volumePath(name, "/clone", *node, nil), in, &clone); err != nil {
 			return err
 		}

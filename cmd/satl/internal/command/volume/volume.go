@@ -32,6 +32,7 @@ import (
 	"satld/cmd/satl/internal/output"
 	"satld/internal/host/display"
 	"satld/internal/model/diskspace"
+	"satld/internal/model/volumeapi"
 )
 
 // AddCommands adds satl's own commands to `satl volume`.
@@ -136,14 +137,14 @@ A worker only knows its own volumes: use a manager to see all.`,
 		if err != nil {
 			return err
 		}
-		var volumes []satl.Volume
+		var volumes []volumeapi.Volume
 		if err := apiclient.Call(cmd.Context(), docker, http.MethodGet, "/volumes", nil, &volumes); err != nil {
 			return err
 		}
 		if s := docker.ServerInfo().SwarmStatus; s != nil && s.NodeState == swarm.LocalNodeStateActive && !s.ControlAvailable {
 			fmt.Fprintln(docker.Err(), "this node is a worker: only its own volumes are shown")
 		}
-		volumes = slices.DeleteFunc(volumes, func(v satl.Volume) bool { return !matches(v) })
+		volumes = slices.DeleteFunc(volumes, func(v volumeapi.Volume) bool { return !matches(v) })
 		var rows []volumeRow
 		for _, v := range volumes {
 			rows = append(rows, newVolumeRow(v, *noTrunc, time.Now()))
@@ -161,7 +162,7 @@ A worker only knows its own volumes: use a manager to see all.`,
 			return err
 		}
 		for _, v := range volumes {
-			isReason := func(w satl.VolumeWaiter) bool { return w.Reason == v.Problem }
+			isReason := func(w volumeapi.VolumeWaiter) bool { return w.Reason == v.Problem }
 			if v.Problem != "" && !slices.ContainsFunc(v.Waiting, isReason) {
 				fmt.Fprintf(docker.Err(), "%s: %s\n", v.Name, output.Printable(v.Problem))
 			}
@@ -207,7 +208,7 @@ func listClusterVolumes(ctx context.Context, docker command.Cli, filter filters.
 }
 
 // volumeFilter returns a function that reports whether a volume matches the filters.
-func volumeFilter(args filters.Args) (func(satl.Volume) bool, error) {
+func volumeFilter(args filters.Args) (func(volumeapi.Volume) bool, error) {
 	if err := args.Validate(map[string]bool{"dangling": true, "driver": true, "label": true, "name": true, "node": true}); err != nil {
 		return nil, err
 	}
@@ -215,14 +216,14 @@ func volumeFilter(args filters.Args) (func(satl.Volume) bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	return func(v satl.Volume) bool {
+	return func(v volumeapi.Volume) bool {
 		return args.Match("name", v.Name) && args.MatchKVList("label", v.Labels) && args.ExactMatch("driver", "local") &&
 			(args.ExactMatch("node", v.Node) || args.ExactMatch("node", v.NodeID)) &&
 			(!args.Contains("dangling") || dangling == (len(v.Users)+len(v.Waiting) == 0))
 	}, nil
 }
 
-func newVolumeRow(v satl.Volume, noTrunc bool, now time.Time) volumeRow {
+func newVolumeRow(v volumeapi.Volume, noTrunc bool, now time.Time) volumeRow {
 	r := volumeRow{
 		Name: v.Name, Node: cmp.Or(output.Printable(v.Node), "-"), Size: "-", Users: "-", Snapshots: fmt.Sprint(v.Snapshots), LastSnapshot: "-", Status: "ready",
 		Driver: "local", Storage: v.Storage, CreatedAt: v.Created.Local().Format(time.DateTime), labels: v.Labels,
