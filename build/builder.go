@@ -3,7 +3,6 @@
 package build
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -39,7 +38,7 @@ type Networks interface {
 	Get(id string) (network.Network, bool)
 }
 
-// Config has what a Builder needs. All fields but Registries are required.
+// Config has what a Builder needs. All fields are required.
 type Config struct {
 	Images   Images
 	Runtime  jail.Runtime
@@ -47,7 +46,7 @@ type Config struct {
 	Events   *events.Log
 	Logger   *slog.Logger
 
-	Registries *registries.Client // for caches; nil selects a client without settings
+	Registries *registries.Client // for caches
 }
 
 // Builder builds images. It is safe for concurrent use. The solver starts with the first build, so nodes
@@ -64,7 +63,6 @@ type Builder struct {
 // New returns a Builder. If the last daemon was killed, New removes what its builds have left: their
 // containers must be gone.
 func New(cfg Config) *Builder {
-	cfg.Registries = cmp.Or(cfg.Registries, registries.New(registries.Config{}))
 	b := &Builder{cfg: cfg}
 	b.ctx, b.stop = context.WithCancel(context.Background())
 	if cfg.Images.BuildRoots().Unsynced() {

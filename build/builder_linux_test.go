@@ -25,6 +25,7 @@ import (
 	"satld/build/request"
 	"satld/image"
 	"satld/internal/host/mounttable"
+	"satld/internal/host/registries"
 	"satld/internal/model/events"
 	"satld/network"
 	"satld/test/testutil"
@@ -41,6 +42,7 @@ func openBuilder(t *testing.T, state string, cfg Config) (*image.Store, *Builder
 	if !testutil.Privileged() {
 		t.Skip("SKIPPED: needs root (mounts)")
 	}
+	cfg.Registries = registries.New(registries.Config{})
 	images, err := image.Open(image.Config{StateDir: state})
 	if err != nil {
 		t.Fatal(err)

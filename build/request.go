@@ -115,8 +115,7 @@ func (e *ExitError) Error() string { return e.Err.Error() }
 func (e *ExitError) Unwrap() error { return e.Err }
 
 func withExitCode(err error) error {
-	var exit *gatewayapi.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*gatewayapi.ExitError](err); ok {
 		return &ExitError{int(exit.ExitCode), err}
 	}
 	return err

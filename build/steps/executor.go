@@ -41,7 +41,7 @@ type Config struct {
 	Logger   *slog.Logger
 	// UnmountHeld unmounts the roots that dying jails held when their steps ended.
 	UnmountHeld func(context.Context) error
-	// FindNetwork looks up the network that a build has chosen. Without it, builds cannot choose one.
+	// FindNetwork looks up the network that a build has chosen.
 	FindNetwork func(id string) (network.Network, bool)
 }
 

@@ -65,10 +65,8 @@ func (e *Executor) chosenNetwork(m executor.Meta) (network.Network, error) {
 	if id == "" || err != nil {
 		return network.Network{}, err
 	}
-	if e.FindNetwork != nil {
-		if n, ok := e.FindNetwork(id); ok {
-			return n, nil
-		}
+	if n, ok := e.FindNetwork(id); ok {
+		return n, nil
 	}
 	return network.Network{}, fmt.Errorf("connecting build step: network %s not found", id)
 }

@@ -58,24 +58,24 @@ func familiarTagged(ref string) string {
 	return reference.FamiliarString(named)
 }
 
-// RepoTag combines the repo and tag parameters. It refuses digests.
-func RepoTag(repo, tag string) (reference.NamedTagged, error) {
+// RepoTag combines the repo and tag parameters into a name in its familiar form. It refuses digests.
+func RepoTag(repo, tag string) (string, error) {
 	named, err := reference.ParseNormalizedNamed(repo)
 	if err != nil {
-		return nil, fault.Invalid("%v", err)
+		return "", fault.Invalid("%v", err)
 	}
 	if _, ok := named.(reference.Digested); ok {
-		return nil, fault.Invalid("cannot import digest reference")
+		return "", fault.Invalid("cannot import digest reference")
 	}
 	if tag != "" {
 		if named, err = reference.WithTag(reference.TrimNamed(named), tag); err != nil {
-			return nil, fault.Invalid("%v", err)
+			return "", fault.Invalid("%v", err)
 		}
 	}
 	if err := checkRepoName(named); err != nil {
-		return nil, err
+		return "", err
 	}
-	return reference.TagNameOnly(named).(reference.NamedTagged), nil
+	return reference.FamiliarString(reference.TagNameOnly(named)), nil
 }
 
 // checkRepoName refuses reserved and ambiguous names.

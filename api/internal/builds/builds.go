@@ -20,7 +20,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/distribution/reference"
 	buildtypes "github.com/docker/docker/api/types/build"
 	"github.com/docker/docker/api/types/registry"
 	"github.com/docker/docker/pkg/stringid"
@@ -209,7 +208,7 @@ func buildOptions(r *http.Request) (request.Options, error) {
 		if err != nil {
 			return o, err
 		}
-		o.Tags = append(o.Tags, reference.FamiliarString(name))
+		o.Tags = append(o.Tags, name)
 	}
 	if err := buildLimits(q, &o); err != nil {
 		return o, err

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/distribution/reference"
 	"github.com/docker/docker/api/types/container"
 
 	"satld/api/internal/admit"
@@ -116,7 +115,7 @@ func (h *Handler) commit(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return err
 		}
-		req.Ref = reference.FamiliarString(target)
+		req.Ref = target
 	}
 	req.Config = new(container.Config)
 	if err := httpx.DecodeOptionalJSON(w, r, req.Config); err != nil {

@@ -72,7 +72,7 @@ func (o *observer) look(ctx context.Context) (now satl.DeployStatus, acted bool,
 			return v.Status(), false, nil
 		}
 	}
-	now, err = o.Services.RunDeploy(ctx, deploys.Request{Deploy: &deploys.Deploy{Stack: o.stack, ID: o.id, Version: v.Version}, Report: &report})
+	now, err = o.Cluster.RunDeploy(ctx, deploys.Request{Deploy: &deploys.Deploy{Stack: o.stack, ID: o.id, Version: v.Version}, Report: &report})
 	return now, true, err
 }
 

@@ -37,13 +37,13 @@ type Cluster interface {
 	Store() *store.MemoryStore
 	NodeID() string
 	LeaderID() string
+	RunDeploy(context.Context, deploys.Request) (satl.DeployStatus, error)
 }
 
-// Services shows services as clients see them, and writes them.
+// Services shows services as clients see them.
 type Services interface {
 	Render(*api.Service) (swarm.Service, error)
 	TasksOf(ctx context.Context, serviceID string, upToDate bool) ([]swarm.Task, error)
-	RunDeploy(context.Context, deploys.Request) (satl.DeployStatus, error)
 }
 
 // Watcher runs on every node, and acts while that leads.

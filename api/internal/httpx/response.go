@@ -115,8 +115,7 @@ var grpcStatuses = map[codes.Code]int{
 // Status returns the HTTP status for err. Every error response gets its status
 // here.
 func Status(err error) int {
-	var tooBig *http.MaxBytesError
-	if errors.As(err, &tooBig) {
+	if _, tooBig := errors.AsType[*http.MaxBytesError](err); tooBig {
 		return http.StatusRequestEntityTooLarge
 	}
 	for _, c := range classes {

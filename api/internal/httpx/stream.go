@@ -280,8 +280,7 @@ func NewDetachReader(in io.Reader, keys []byte, ended <-chan struct{}) *DetachRe
 
 func (d *DetachReader) Read(p []byte) (int, error) {
 	n, err := d.in.Read(p)
-	var escape term.EscapeError
-	if !errors.As(err, &escape) {
+	if _, escaped := errors.AsType[term.EscapeError](err); !escaped {
 		return n, err
 	}
 	d.once.Do(func() { close(d.Detached) })

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/containerd/platforms"
-	"github.com/distribution/reference"
 	dockerevents "github.com/docker/docker/api/types/events"
 	imagetypes "github.com/docker/docker/api/types/image"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -186,11 +185,10 @@ func (h *Handler) tag(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	familiar := reference.FamiliarString(target)
-	if err := h.Images.Tag(img.ID, familiar); err != nil {
+	if err := h.Images.Tag(img.ID, target); err != nil {
 		return err
 	}
-	h.publish(dockerevents.ActionTag, img.ID, familiar, img.Config.Config.Labels)
+	h.publish(dockerevents.ActionTag, img.ID, target, img.Config.Config.Labels)
 	w.WriteHeader(http.StatusCreated)
 	return nil
 }

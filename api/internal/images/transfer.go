@@ -179,7 +179,7 @@ func (h *Handler) importRoot(w http.ResponseWriter, r *http.Request, platform st
 		if err != nil {
 			return err
 		}
-		ref = reference.FamiliarString(target)
+		ref = target
 	}
 	message := cmp.Or(q.Get("message"), "Imported from -")
 	ctx, cancel := context.WithCancel(r.Context())

@@ -38,7 +38,7 @@ func (h *Handler) startDeploy(w http.ResponseWriter, r *http.Request) (err error
 	all := satl.DeployStack{Services: in.Services, Remove: in.Remove, Missing: in.Missing, File: in.File}
 	out.StackWarnings, err = h.admitStack(r.Context(), d.Stack, all, func(specs []*api.ServiceSpec) (err error) {
 		d.Add(specs, in.Remove)
-		out.DeployStatus, err = h.RunDeploy(r.Context(), deploys.Request{Deploy: d})
+		out.DeployStatus, err = h.Cluster.RunDeploy(r.Context(), deploys.Request{Deploy: d})
 		return err
 	})
 	if err != nil {
@@ -54,11 +54,6 @@ func (h *Handler) inspectDeploy(w http.ResponseWriter, r *http.Request) (err err
 		return err
 	}
 	return httpx.WriteJSON(w, http.StatusOK, d.Status())
-}
-
-// RunDeploy has the leader begin or continue a deploy.
-func (h *Handler) RunDeploy(ctx context.Context, in deploys.Request) (satl.DeployStatus, error) {
-	return h.Cluster.RunDeploy(ctx, in)
 }
 
 // Render returns a service as clients see it.

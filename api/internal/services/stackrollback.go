@@ -61,7 +61,7 @@ func (h *Handler) writeRollback(ctx context.Context, in satl.RollbackStack, step
 	}
 	d := plan.Deploy(step.Stack, in.KeepAdded)
 	d.Base = step.Undoes
-	begun, err := h.RunDeploy(ctx, deploys.Request{Deploy: d})
+	begun, err := h.Cluster.RunDeploy(ctx, deploys.Request{Deploy: d})
 	out := satl.StackDeployed{Deploy: begun.ID, Release: begun.Release, IDs: map[string]string{}}
 	for _, s := range begun.Services {
 		out.IDs[s.Name] = s.ID

@@ -32,15 +32,13 @@ func Code(err error) int {
 	if err == nil {
 		return 0
 	}
-	var ended SignalError
-	if errors.As(err, &ended) {
+	if ended, ok := errors.AsType[SignalError](err); ok {
 		return 128 + int(ended.Signal)
 	}
 	if errdefs.IsCanceled(err) {
 		return 0
 	}
-	var status cli.StatusError
-	if errors.As(err, &status) && status.StatusCode != 0 {
+	if status, ok := errors.AsType[cli.StatusError](err); ok && status.StatusCode != 0 {
 		return status.StatusCode
 	}
 	return 1
