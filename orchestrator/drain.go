@@ -27,9 +27,6 @@ import (
 // LabelDrainDeadline is the node label that limits how long tasks keep running once the node is drained.
 const LabelDrainDeadline = view.LabelDrainDeadline
 
-// DefaultDrainDeadline applies to nodes without LabelDrainDeadline.
-const DefaultDrainDeadline = view.DefaultDrainDeadline
-
 // DrainDeadline returns the deadline of a node with these labels. For an invalid label it returns the default and an error.
 func DrainDeadline(labels map[string]string) (time.Duration, error) {
 	return view.DrainDeadline(labels)

@@ -11,6 +11,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/orchestrator/internal/view"
 )
 
 // slow is the script of a task that needs 3 s to start, and 2 s to stop.
@@ -117,7 +119,7 @@ func TestDrainMovesTasks(t *testing.T) {
 			simulateDrain(t, c.replicas, c.change, func(s *sim) {
 				s.drain("n1")
 				moves := 0
-				s.await(DefaultDrainDeadline/2, "n1 is empty", func() bool {
+				s.await(view.DefaultDrainDeadline/2, "n1 is empty", func() bool {
 					moves = max(moves, len(s.standIns()))
 					return len(s.drainOf("n1").Tasks) == 0
 				})
@@ -136,7 +138,7 @@ func TestDrainMovesTasks(t *testing.T) {
 
 // TestDrainDeadline drains a node while the other takes no tasks, and changes the leader meanwhile.
 func TestDrainDeadline(t *testing.T) {
-	for value, want := range map[string]time.Duration{"": DefaultDrainDeadline, "40s": 40 * time.Second, "0s": 0} {
+	for value, want := range map[string]time.Duration{"": view.DefaultDrainDeadline, "40s": 40 * time.Second, "0s": 0} {
 		t.Run(want.String(), func(t *testing.T) {
 			simulateDrain(t, 2, nil, func(s *sim) {
 				s.availability("n2", api.NodeAvailabilityPause)
@@ -208,7 +210,7 @@ func TestDrainStopsNoFurtherTasks(t *testing.T) {
 	simulateDrain(t, 3, withSharedVolume, func(s *sim) {
 		s.setScript(func(*api.Task) script { return script{start: -1, lives: time.Second, err: "unhealthy"} })
 		s.drain("n1")
-		time.Sleep(DefaultDrainDeadline - time.Second)
+		time.Sleep(view.DefaultDrainDeadline - time.Second)
 		s.wantFewest(2)
 	})
 }
@@ -241,7 +243,7 @@ func TestDrainInterrupted(t *testing.T) {
 				s.awaitStandIn(api.TaskStateStarting)
 				c.event(s)
 				s.awaitOn(c.node, 3)
-				time.Sleep(2 * DefaultDrainDeadline)
+				time.Sleep(2 * view.DefaultDrainDeadline)
 				s.awaitOn(c.node, 3)
 				s.wantFewest(c.fewest)
 				if s.watch.total() != c.made || len(s.standIns()) > 0 {
@@ -288,7 +290,7 @@ func TestDrainDuringUpdate(t *testing.T) {
 					first()
 					time.Sleep(lead.Abs())
 					second()
-					if took := s.awaitEmpty(); took >= DefaultDrainDeadline-lead.Abs() {
+					if took := s.awaitEmpty(); took >= view.DefaultDrainDeadline-lead.Abs() {
 						t.Errorf("the drain took %v", took)
 					}
 					for s.status() == "UPDATING" {
@@ -405,7 +407,7 @@ func TestDrainJob(t *testing.T) {
 	v.Tasks = changes[0].Update
 	result := Plan(v, now.Add(time.Minute))
 	changes, next := result.Changes, result.Next
-	if len(changes) > 0 || !next.Equal(now.Add(DefaultDrainDeadline)) {
+	if len(changes) > 0 || !next.Equal(now.Add(view.DefaultDrainDeadline)) {
 		t.Fatalf("before the deadline: %+v, next look at %v", changes, next)
 	}
 	changes = Plan(v, next).Changes

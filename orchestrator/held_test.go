@@ -36,7 +36,7 @@ func TestDrainWaitsForHeldTaskWithData(t *testing.T) {
 					s.awaitReport("its container was stopped")
 					s.reportMessage(task, "")
 				}
-				if took := s.awaitEmpty(); (took >= DefaultDrainDeadline) != c.waits {
+				if took := s.awaitEmpty(); (took >= view.DefaultDrainDeadline) != c.waits {
 					s.t.Errorf("the drain took %v", took)
 				}
 			})

@@ -12,6 +12,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/orchestrator/internal/snapshot"
+	"satld/orchestrator/internal/view"
 	"satld/swarmspec"
 )
 
@@ -143,7 +144,7 @@ func TestDrainKeepsTheLastTaskUntilItsDeadline(t *testing.T) {
 	withTwo(t, global, func(s *sim, sick, last *api.Task) {
 		s.reportMessage(sick, "withdrawn: unhealthy")
 		s.availability(last.NodeID, api.NodeAvailabilityDrain)
-		s.expectKept(last, DefaultDrainDeadline-time.Second)
+		s.expectKept(last, view.DefaultDrainDeadline-time.Second)
 		s.await(2*time.Second, "the deadline stops it", func() bool { return s.images("v1") == 1 })
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
+	"satld/orchestrator/internal/view"
 )
 
 func withMembers(spec *api.ServiceSpec) {
@@ -74,7 +75,7 @@ func TestPlannedStopsWaitForAMember(t *testing.T) {
 		wait := func(s *sim) {
 			s.keepAway("n3")
 			c.begin(s)
-			time.Sleep(2 * DefaultDrainDeadline)
+			time.Sleep(2 * view.DefaultDrainDeadline)
 			s.wantFewest(2)
 			if got := c.says(s); !strings.Contains(got, "web.3") {
 				s.t.Errorf("it waits for %q", got)

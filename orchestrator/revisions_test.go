@@ -16,6 +16,7 @@ import (
 	"satld/internal/model/facts"
 	"satld/internal/model/revision"
 	"satld/internal/model/traits"
+	"satld/orchestrator/internal/view"
 	"satld/swarmspec"
 )
 
@@ -307,7 +308,7 @@ func TestReturningNodeGetsTheServingVersionDuringAHold(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withCanaries(t, func(s *sim, _ []string) {
 				c.leave(s)
-				time.Sleep(2 * DefaultDrainDeadline)
+				time.Sleep(2 * view.DefaultDrainDeadline)
 				s.image("v2")
 				s.awaitHeld("v2", 3)
 				c.back(s)

@@ -20,12 +20,6 @@ import (
 	"satld/swarmspec"
 )
 
-// After returns the names of the services that must be healthy before a service with these
-// labels starts. Each may be that of a service in the same stack.
-func After(labels map[string]string) (names []string) {
-	return depends.After(labels)
-}
-
 // InStack returns the full name of a service that another one with these labels refers to.
 // exists reports whether there is a service of that name.
 func InStack(labels map[string]string, name string, exists func(string) bool) string {

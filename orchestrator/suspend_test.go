@@ -12,6 +12,7 @@ import (
 	"satld/internal/model/depends"
 	"satld/internal/model/facts"
 	"satld/internal/model/taskstate"
+	"satld/orchestrator/internal/view"
 )
 
 func isSuspendedTask(t *api.Task) bool { return taskstate.Suspended(t.Annotations.Labels) }
@@ -57,7 +58,7 @@ func TestStopKeepsTasks(t *testing.T) {
 			if d := s.drainOf("n1"); len(d.Tasks) > 0 {
 				s.t.Errorf("the drain waits for %v", d.Tasks)
 			}
-			time.Sleep(2 * DefaultDrainDeadline)
+			time.Sleep(2 * view.DefaultDrainDeadline)
 			s.availability("n1", api.NodeAvailabilityActive)
 		}, "v1", 2, 2},
 		"after the loss of a node that has returned": {nothing, func(s *sim) {

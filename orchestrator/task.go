@@ -19,6 +19,7 @@ import (
 	"satld/internal/model/liveness"
 	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/cause"
+	"satld/orchestrator/internal/placement"
 	"satld/orchestrator/internal/specs"
 	"satld/orchestrator/task"
 	"satld/swarmspec"
@@ -40,7 +41,7 @@ func IsOutdated(t *api.Task, service *api.Service, node *api.Node) bool {
 }
 
 // Allows reports whether the constraints of a placement, which may be nil, allow a node.
-func Allows(p *api.Placement, n *api.Node) bool { return specs.Allows(p, n) }
+func Allows(p *api.Placement, n *api.Node) bool { return placement.Allows(p, n) }
 
 // PlaceImage returns a task that runs only where its image can: t, or a changed copy. freebsd says that there are FreeBSD nodes.
 func PlaceImage(t *api.Task, freebsd bool) *api.Task { return specs.PlaceImage(t, freebsd) }

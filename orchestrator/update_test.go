@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/traits"
+	"satld/orchestrator/internal/view"
 	"satld/swarmspec"
 )
 
@@ -93,7 +94,7 @@ func TestHoldOutlivesItsTasks(t *testing.T) {
 				s.image("v2")
 				s.awaitHeld("v2", 4)
 				c.stop(s)
-				time.Sleep(2 * DefaultDrainDeadline)
+				time.Sleep(2 * view.DefaultDrainDeadline)
 				s.awaitServing("v1", 0)
 				s.newLeader()
 				c.resume(s)

@@ -25,11 +25,6 @@ func BindMounts(spec *api.TaskSpec) []api.Mount {
 	return traits.Describe(traits.FromTemplate(spec), traits.Seen{}).Binds()
 }
 
-// LeavesDirectories reports whether a service with these labels may run without the data in its bind mounts.
-func LeavesDirectories(labels map[string]string) bool {
-	return traits.LeavesDirectories(labels)
-}
-
 // InUse reports whether a task's LabelInUse lists a source.
 func InUse(t *api.Task, source string) bool { return lists(t.Annotations.Labels[LabelInUse], source) }
 

@@ -153,7 +153,7 @@ func (a *Allocator) pass(in scope, now time.Time) (lack, err error) {
 // planAllocation decides what a pass changes.
 func planAllocation(v allocView, now time.Time) allocPlan {
 	ports := planPorts(v.services)
-	claims := settleClaims(v.claims, v, holdersOf(v.nodes, slices.Concat(v.tasks, v.bystanders)), now)
+	claims := settleClaims(v.claims, v, Holders(v.nodes, slices.Concat(v.tasks, v.bystanders)), now)
 	overlays, err := planOverlays(v, claims, now)
 	plan := allocPlan{endpoints: ports.endpoints, networks: overlays.networks, nodes: overlays.nodes, settled: claims, err: err}
 	networks := make(map[string]*api.Network, len(v.networks))

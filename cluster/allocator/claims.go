@@ -58,11 +58,6 @@ func Claimant(s *api.Service, networks []*api.Network, clusters []*api.Cluster) 
 	return claimServices([]*api.Service{s}, networks, clusters)[s.ID]
 }
 
-// Holders returns the addresses of nodes and tasks that claims depend on, by the ID of their network.
-func Holders(nodes []*api.Node, tasks []*api.Task) map[string]map[netip.Addr]network.Owner {
-	return holdersOf(nodes, tasks)
-}
-
 // hasOwnData reports whether a template gives each task, or each node, a mount of its own.
 func hasOwnData(c *api.ContainerSpec) bool {
 	return c != nil && slices.ContainsFunc(c.Mounts, func(m api.Mount) bool {
@@ -76,7 +71,7 @@ func ReadClusterClaims(tx store.ReadTx, nodes []*api.Node, tasks []*api.Task, se
 	clusters, _ := store.FindClusters(tx, store.All)
 	stored, _ := readClaims(tx) // the allocator logs what cannot be read
 	out := network.ClusterClaims{Services: claimServices(services, networks, clusters), Overlays: make(network.Claims)}
-	holders := holdersOf(nodes, tasks)
+	holders := Holders(nodes, tasks)
 	for _, n := range networks {
 		for a, c := range stored[n.ID] {
 			if c.ServiceID == "" {
@@ -90,13 +85,14 @@ func ReadClusterClaims(tx store.ReadTx, nodes []*api.Node, tasks []*api.Task, se
 	return out
 }
 
-// addressHolders says who has each address, by the ID of its overlay network. The owner is
+// AddressHolders says who has each address, by the ID of its overlay network. The owner is
 // zero for a node or a plain container.
-type addressHolders map[string]map[netip.Addr]network.Owner
+type AddressHolders map[string]map[netip.Addr]network.Owner
 
-// holdersOf omits the ingress network, whose addresses no name resolves to.
-func holdersOf(nodes []*api.Node, tasks []*api.Task) addressHolders {
-	holders := make(addressHolders)
+// Holders returns the addresses of nodes and tasks that claims depend on. It omits the ingress network, whose
+// addresses no name resolves to.
+func Holders(nodes []*api.Node, tasks []*api.Task) AddressHolders {
+	holders := make(AddressHolders)
 	add := func(attachments []*api.NetworkAttachment, holder network.Owner) {
 		for _, at := range attachments {
 			if p, ok := swarmspec.AttachmentAddr(at); ok && at.Network != nil && swarmspec.IsOverlay(at.Network) && !at.Network.Spec.Ingress {
@@ -120,7 +116,7 @@ func holdersOf(nodes []*api.Node, tasks []*api.Task) addressHolders {
 
 // settleClaims returns the claims that agree with who has the addresses now: each task's address is
 // claimed for its service, and stays so after the end of the task, and of the service.
-func settleClaims(old overlayClaims, v allocView, holders addressHolders, now time.Time) overlayClaims {
+func settleClaims(old overlayClaims, v allocView, holders AddressHolders, now time.Time) overlayClaims {
 	out := make(overlayClaims)
 	for _, n := range v.networks {
 		claims := make(network.Claims)
@@ -149,7 +145,7 @@ func settleClaims(old overlayClaims, v allocView, holders addressHolders, now ti
 }
 
 // addVIPs gives each service that needs one a virtual IP in each of its overlay networks, if there is room.
-func addVIPs(all overlayClaims, v allocView, holders addressHolders, now time.Time) {
+func addVIPs(all overlayClaims, v allocView, holders AddressHolders, now time.Time) {
 	for _, n := range v.networks {
 		subnet, _, ok := swarmspec.OverlayOf(n)
 		if !ok || n.Spec.Ingress {
@@ -208,7 +204,7 @@ func (d claimChanges) apply(batch *store.Batch) error {
 // planClaims returns the changes of claims that go with a plan. settled are those before the plan.
 func planClaims(v allocView, plan allocPlan, settled overlayClaims, now time.Time) claimChanges {
 	v.networks = updated(v.networks, plan.networks)
-	holders := holdersOf(updated(v.nodes, plan.nodes), append(updated(v.tasks, plan.tasks), v.bystanders...))
+	holders := Holders(updated(v.nodes, plan.nodes), append(updated(v.tasks, plan.tasks), v.bystanders...))
 	claims := settleClaims(settled, v, holders, now)
 	addVIPs(claims, v, holders, now)
 	return diffClaims(v.claims, claims)

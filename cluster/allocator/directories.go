@@ -67,7 +67,7 @@ type bind struct {
 
 // bindsOf returns the mounts that may decide where a task runs.
 func (d *directories) bindsOf(t *api.Task) (binds []bind) {
-	if s := d.services[t.ServiceID]; s != nil && swarmspec.LeavesDirectories(s.Spec.Annotations.Labels) {
+	if s := d.services[t.ServiceID]; s != nil && traits.LeavesDirectories(s.Spec.Annotations.Labels) {
 		return nil
 	}
 	for _, m := range swarmspec.BindMounts(&t.Spec) {

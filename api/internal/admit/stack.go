@@ -207,7 +207,7 @@ func admitStartOrder(spec *swarm.ServiceSpec, others map[string]map[string]strin
 	exists := func(name string) bool { _, ok := labelsOf(name); return ok }
 	cycle := findCycle(spec.Name, func(name string) (names []string) {
 		labels, _ := labelsOf(name)
-		for _, next := range orchestrator.After(labels) {
+		for _, next := range depends.After(labels) {
 			names = append(names, orchestrator.InStack(labels, next, exists))
 		}
 		return names

@@ -8,6 +8,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/depends"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -16,7 +17,7 @@ import (
 // needs returns the names of the services that a service requires or starts after.
 func needs(tx store.ReadTx, s *api.Service) []string {
 	labels := s.Spec.Annotations.Labels
-	names := orchestrator.After(labels)
+	names := depends.After(labels)
 	if c := s.Spec.Task.GetContainer(); c != nil {
 		names = append(names, swarmspec.Required(labels, c.Labels)...)
 	}

@@ -78,7 +78,7 @@ func UseOf(s *api.Service, t *api.Task, m api.Mount, n *api.Node) Use {
 
 // Needed reports whether s, the service of the use or nil, still relies on the directory.
 func (u Use) Needed(s *api.Service) bool {
-	if s == nil || swarmspec.LeavesDirectories(s.Spec.Annotations.Labels) {
+	if s == nil || traits.LeavesDirectories(s.Spec.Annotations.Labels) {
 		return false
 	}
 	return slices.ContainsFunc(swarmspec.Serving(s), func(spec *api.ServiceSpec) bool {

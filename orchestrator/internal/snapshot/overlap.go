@@ -13,6 +13,7 @@ import (
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/orchestrator/internal/cause"
+	"satld/orchestrator/internal/placement"
 	"satld/orchestrator/internal/specs"
 	"satld/orchestrator/internal/view"
 	"satld/orchestrator/task"
@@ -126,7 +127,7 @@ func Obstructs(t, waiting *Task) bool {
 		return false
 	}
 	boundElsewhere := waiting.NodeID != "" && waiting.NodeID != t.NodeID
-	if boundElsewhere || !specs.Allows(waiting.Spec.Placement, t.Node) {
+	if boundElsewhere || !placement.Allows(waiting.Spec.Placement, t.Node) {
 		return false
 	}
 	if task.PendingFor(waiting.Task, taskstate.NodeLimitReached) {

@@ -13,6 +13,7 @@ import (
 	"satld/internal/model/revision"
 	"satld/internal/model/traits"
 	"satld/orchestrator/internal/cause"
+	"satld/orchestrator/internal/placement"
 	"satld/orchestrator/internal/specs"
 	"satld/orchestrator/internal/view"
 	"satld/orchestrator/task"
@@ -139,7 +140,7 @@ func isMisplaced(t *Task) bool {
 	if t.Node == nil || t.Node.Spec.Availability != api.NodeAvailabilityActive || !task.Occupies(t.Task) {
 		return false
 	}
-	return !specs.Allows(t.s.Service.Spec.Task.Placement, t.Node) && !specs.Allows(t.OwnSpec().Placement, t.Node)
+	return !placement.Allows(t.s.Service.Spec.Task.Placement, t.Node) && !placement.Allows(t.OwnSpec().Placement, t.Node)
 }
 
 // isIneligible reports whether the spec of a global service excludes the node of a task that should run.
@@ -147,7 +148,7 @@ func isIneligible(t *Task) bool {
 	if !t.s.Global || t.Node == nil || task.ToldToStop(t.Task) {
 		return false
 	}
-	return !specs.Allows(t.s.Service.Spec.Task.Placement, t.Node)
+	return !placement.Allows(t.s.Service.Spec.Task.Placement, t.Node)
 }
 
 // isAttempt reports whether a task of a migration was told to start, and is still wanted.

@@ -11,6 +11,7 @@ import (
 	"satld/internal/model/revision"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
+	"satld/orchestrator/internal/placement"
 	"satld/orchestrator/internal/specs"
 	"satld/orchestrator/task"
 	"satld/swarmspec"
@@ -152,5 +153,5 @@ func formerPorts(s *api.Service) []*api.PortConfig {
 
 // ModelFits reports whether there is a model, and a slot may get a task like it.
 func (s *Snapshot) ModelFits(key Key) bool {
-	return s.Model != nil && (key.NodeID == "" || specs.Allows(s.Model.OwnSpec().Placement, s.Nodes[key.NodeID]))
+	return s.Model != nil && (key.NodeID == "" || placement.Allows(s.Model.OwnSpec().Placement, s.Nodes[key.NodeID]))
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"satld/internal/model/taskstate"
+	"satld/orchestrator/internal/placement"
 	"satld/orchestrator/internal/specs"
 	"satld/orchestrator/internal/view"
 	"satld/orchestrator/task"
@@ -178,7 +179,7 @@ func (sl *Slot) InScope() bool {
 		return false
 	}
 	s, n := sl.s, sl.s.Nodes[sl.NodeID]
-	return !s.Global || s.Accepts(n) && specs.Allows(s.Service.Spec.Task.Placement, n)
+	return !s.Global || s.Accepts(n) && placement.Allows(s.Service.Spec.Task.Placement, n)
 }
 
 // Reboots reports whether the node of a global service's slot shuts down, and has not been given up.

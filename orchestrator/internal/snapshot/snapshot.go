@@ -19,6 +19,7 @@ import (
 	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 	"satld/internal/model/revision"
+	"satld/orchestrator/internal/placement"
 	"satld/orchestrator/internal/specs"
 	"satld/orchestrator/internal/view"
 )
@@ -159,7 +160,7 @@ func (s *Snapshot) Eligible(n *api.Node) bool {
 	if swarm.InvalidNode(n) {
 		return false
 	}
-	if specs.Allows(s.Service.Spec.Task.Placement, n) {
+	if placement.Allows(s.Service.Spec.Task.Placement, n) {
 		return true
 	}
 	// The old version keeps its nodes for now.

@@ -21,7 +21,6 @@ import (
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
-	"satld/orchestrator/internal/placement"
 	"satld/swarmspec"
 )
 
@@ -62,9 +61,6 @@ func WantsCanaries(spec *api.ServiceSpec) bool {
 	config, _ := swarmspec.CanariesOf(spec.Annotations.Labels) // the API refuses invalid labels
 	return config.Count > 0
 }
-
-// Allows reports whether the constraints of a placement, which may be nil, allow a node.
-func Allows(p *api.Placement, n *api.Node) bool { return placement.Allows(p, n) }
 
 // SameImage reports whether two specs run the same image.
 func SameImage(a, b *api.TaskSpec) bool {
