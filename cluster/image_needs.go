@@ -20,6 +20,5 @@ func (l leaderClient) AskImageNeeds(ctx context.Context, names []string) (needs 
 }
 
 func (h *leaderHandlers) imageNeeds(_ context.Context, _ string, names []string) (imageuse.Needs, error) {
-	required, err := ServiceImages(h.store)
-	return imageuse.Read(h.store, required).Only(names), err
+	return imageuse.Read(h.store, ServiceImages(h.store)).Only(names), nil
 }

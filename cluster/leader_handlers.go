@@ -220,7 +220,7 @@ func needsImage(s *store.MemoryStore, nodeID, ref string) (needs bool) {
 
 // ServiceImages returns the images that the current, previous and stable specs of all services name, and
 // those that the rollback of a stack returns to.
-func ServiceImages(s *store.MemoryStore) (refs []string, err error) {
+func ServiceImages(s *store.MemoryStore) (refs []string) {
 	var specs []*api.ServiceSpec
 	s.View(func(tx store.ReadTx) {
 		for svc := range storepeek.EachService(tx) {
@@ -238,7 +238,7 @@ func ServiceImages(s *store.MemoryStore) (refs []string, err error) {
 			refs = append(refs, c.Image)
 		}
 	}
-	return refs, nil
+	return refs
 }
 
 func (h *leaderHandlers) setTaskReady(_ context.Context, _ string, in taskReadiness) error {

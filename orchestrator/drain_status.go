@@ -58,7 +58,7 @@ type Drain struct {
 }
 
 // DrainOf returns the progress of a drained node. leader is the ID of the leading node, or "".
-func DrainOf(tx store.ReadTx, nodeID, leader string, now time.Time) (Drain, error) {
+func DrainOf(tx store.ReadTx, nodeID, leader string, now time.Time) Drain {
 	var out Drain
 	for _, serviceID := range servicesOf(storepeek.TasksOn(tx, nodeID)) {
 		out.add(snapshot.New(view.Of(tx, serviceID, leader), now), nodeID)
@@ -66,7 +66,7 @@ func DrainOf(tx store.ReadTx, nodeID, leader string, now time.Time) (Drain, erro
 	byName := func(a, b DrainTask) int { return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID)) }
 	slices.SortFunc(out.Tasks, byName)
 	slices.SortFunc(out.Vacant, byName)
-	return out, nil
+	return out
 }
 
 // add adds the tasks that a service has on a node.

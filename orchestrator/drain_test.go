@@ -38,12 +38,7 @@ func simulateDrain(t *testing.T, replicas int, change func(*api.ServiceSpec), ru
 func (s *sim) drain(id string) { s.availability(id, api.NodeAvailabilityDrain) }
 
 func (s *sim) drainOf(id string) (d Drain) {
-	s.t.Helper()
-	var err error
-	s.store.View(func(tx store.ReadTx) { d, err = DrainOf(tx, id, "", time.Now()) })
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	s.store.View(func(tx store.ReadTx) { d = DrainOf(tx, id, "", time.Now()) })
 	return d
 }
 

@@ -152,16 +152,15 @@ func DetachContainer(s *store.MemoryStore, nodeID string, in Attachment) error {
 }
 
 // NodeWithContainerIn returns a node that has a container without a task in a network, or "".
-func NodeWithContainerIn(tx store.ReadTx, networkID string) (nodeID string, err error) {
-	nodes, err := store.FindNodes(tx, store.All)
-	for _, node := range nodes {
+func NodeWithContainerIn(tx store.ReadTx, networkID string) (nodeID string) {
+	for node := range storepeek.EachNode(tx) {
 		for _, at := range node.Attachments {
-			if at.Network != nil && at.Network.ID == networkID && len(at.Aliases) > 0 {
-				return node.ID, nil
+			if ofContainer(at) && at.Network.ID == networkID {
+				return node.ID
 			}
 		}
 	}
-	return "", err
+	return ""
 }
 
 func ofContainer(at *api.NetworkAttachment) bool { return at.Network != nil && len(at.Aliases) > 0 }

@@ -79,7 +79,7 @@ func TestAttachContainer(t *testing.T) {
 	var user string
 	s.View(func(tx store.ReadTx) {
 		nodes, _ = store.FindNodes(tx, store.All)
-		user, _ = NodeWithContainerIn(tx, "back")
+		user = NodeWithContainerIn(tx, "back")
 	})
 	taken := newAddressPool(back, netip.MustParsePrefix("10.89.0.0/24"), nodes, nil)
 	if len(addrs) != 3 || len(taken.used) != 5 || user == "" {
@@ -97,7 +97,7 @@ func TestAttachContainer(t *testing.T) {
 			}
 		}
 	}
-	s.View(func(tx store.ReadTx) { user, _ = NodeWithContainerIn(tx, "back") })
+	s.View(func(tx store.ReadTx) { user = NodeWithContainerIn(tx, "back") })
 	if user != "" {
 		t.Errorf("still in use by %s", user)
 	}

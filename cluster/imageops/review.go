@@ -61,8 +61,8 @@ func (o *Remover) needs(ctx context.Context, list []image.Image) (needs imageuse
 	if err := o.Gate.Loaded(ctx); err != nil {
 		return needs, false, err
 	}
-	required, err := cluster.ServiceImages(o.Cluster.Store())
-	return imageuse.Read(o.Cluster.Store(), required), true, err
+	required := cluster.ServiceImages(o.Cluster.Store())
+	return imageuse.Read(o.Cluster.Store(), required), true, nil
 }
 
 func (o *Remover) askLeader(ctx context.Context, list []image.Image) (imageuse.Needs, error) {

@@ -19,8 +19,8 @@ import (
 )
 
 func (c *fakeCluster) AskImageNeeds(_ context.Context, names []string) (imageuse.Needs, error) {
-	refs, err := cluster.ServiceImages(c.store)
-	return imageuse.Read(c.store, refs).Only(names), err
+	refs := cluster.ServiceImages(c.store)
+	return imageuse.Read(c.store, refs).Only(names), nil
 }
 
 func TestPruneKeepsImagesOfServices(t *testing.T) {

@@ -127,12 +127,8 @@ func (x Examiner) waitingDrain(n *api.Node, now time.Time) (faults []satl.NodeFa
 		return nil
 	}
 	var drain orchestrator.Drain
-	var err error
 	leader := x.Cluster.LeaderID()
-	x.Cluster.Store().View(func(tx store.ReadTx) { drain, err = orchestrator.DrainOf(tx, n.ID, leader, now) })
-	if err != nil {
-		x.Log.Warn("cannot read the progress of a drain", "node_id", n.ID, "err", err)
-	}
+	x.Cluster.Store().View(func(tx store.ReadTx) { drain = orchestrator.DrainOf(tx, n.ID, leader, now) })
 	for _, t := range drain.Tasks {
 		if t.AwaitedMembers != "" {
 			text := fmt.Sprintf("node %s is not drained yet: to keep a majority of the members serving, task %s waits for %s",

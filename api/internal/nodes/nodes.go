@@ -215,10 +215,7 @@ func (h *Handler) inspectDrain(w http.ResponseWriter, r *http.Request) error {
 	var drain orchestrator.Drain
 	now, drained := time.Now(), n.Spec.Availability == api.NodeAvailabilityDrain
 	if drained {
-		h.Cluster.Store().View(func(tx store.ReadTx) { drain, err = orchestrator.DrainOf(tx, n.ID, leader, now) })
-		if err != nil {
-			return err
-		}
+		h.Cluster.Store().View(func(tx store.ReadTx) { drain = orchestrator.DrainOf(tx, n.ID, leader, now) })
 	}
 	out := satl.NodeDrain{
 		NodeID: n.ID, Node: n.ID, State: satl.DrainRunning, Left: max(drain.End.Sub(now), 0),

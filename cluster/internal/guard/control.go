@@ -153,12 +153,8 @@ func (c *control) RemoveNode(ctx context.Context, r *api.RemoveNodeRequest) (*ap
 // not check.
 func (c *control) RemoveNetwork(ctx context.Context, r *api.RemoveNetworkRequest) (*api.RemoveNetworkResponse, error) {
 	var user string
-	var err error
-	c.store.View(func(tx store.ReadTx) { user, err = allocator.NodeWithContainerIn(tx, r.NetworkID) })
-	switch {
-	case err != nil:
-		return nil, err
-	case user != "":
+	c.store.View(func(tx store.ReadTx) { user = allocator.NodeWithContainerIn(tx, r.NetworkID) })
+	if user != "" {
 		return nil, status.Errorf(codes.FailedPrecondition, "network %s is in use by a container on node %s", r.NetworkID, user)
 	}
 	return c.ControlServer.RemoveNetwork(ctx, r)
