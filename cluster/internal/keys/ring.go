@@ -75,7 +75,7 @@ func (k *Ring) pass(now time.Time) error {
 // plan returns the present ring, the next one, and the resources to remove.
 func (k *Ring) plan(tx store.ReadTx, now time.Time) (ring, next wireguard.Ring, gone []string, err error) {
 	networks, nodes := slices.Collect(storepeek.EachNetwork(tx)), slices.Collect(storepeek.EachNode(tx))
-	if ring, err = readRing(tx); err != nil {
+	if ring, err = records.Get[wireguard.Ring](tx, ringID); err != nil {
 		return ring, ring, nil, err
 	}
 	down := make(map[string]bool)
@@ -134,14 +134,6 @@ func (r Report) check(nodes int) error {
 	return nil
 }
 
-// readRing returns the ring in the store.
-func readRing(tx store.ReadTx) (ring wireguard.Ring, err error) {
-	if r := store.GetResource(tx, ringID); r != nil {
-		err = records.Decode(r, &ring)
-	}
-	return ring, err
-}
-
 // readNodeKeys returns the keys in the store by the node's ID, without removed nodes.
 func readNodeKeys(tx store.ReadTx) (map[string]nodeKeys, error) {
 	found, err := records.All[nodeKeys](tx, keysKind)
@@ -157,7 +149,7 @@ func readNodeKeys(tx store.ReadTx) (map[string]nodeKeys, error) {
 // ReadPublic returns what nodes need to encrypt their traffic. What cannot be decoded is left out: such
 // nodes are not reached.
 func ReadPublic(tx store.ReadTx, nodes []*api.Node) (c wireguard.Cluster) {
-	ring, err := readRing(tx)
+	ring, err := records.Get[wireguard.Ring](tx, ringID)
 	if err != nil || ring.Current == 0 {
 		return c
 	}
@@ -183,7 +175,7 @@ func Receive(s *store.MemoryStore, caller string, in Report) error {
 		if store.GetNode(tx, caller) == nil {
 			return status.Errorf(codes.Unavailable, "node %s is not in the cluster yet", caller)
 		}
-		ring, ringErr := readRing(tx)
+		ring, ringErr := records.Get[wireguard.Ring](tx, ringID)
 		all, keysErr := readNodeKeys(tx)
 		nodes, nodesErr := store.FindNodes(tx, store.All)
 		if err := errors.Join(ringErr, keysErr, nodesErr); err != nil {

@@ -182,7 +182,7 @@ func (l *Leader) Receive(ctx context.Context, caller string, in Report) (Answer,
 // storeReport stores the volumes that a node has reported, if they have changed. arrived are the
 // holds of the moves to this node that it has just finished.
 func storeReport(tx store.Tx, nodeID string, in Report, arrived []StoredHold) error {
-	old, err := readReport(tx, nodeID)
+	old, err := records.Get[nodeVolumes](tx, nodeID)
 	if err != nil {
 		return err
 	}

@@ -156,7 +156,7 @@ func offersTo(tx store.ReadTx, spec *api.ServiceSpec) (offers []locatedOffer, _ 
 func readOffers(tx store.ReadTx) (offers []locatedOffer, _ error) {
 	nodesWith := map[string]int{}
 	for n := range storepeek.EachNode(tx) {
-		report, err := readReport(tx, n.ID)
+		report, err := records.Get[nodeVolumes](tx, n.ID)
 		if err != nil {
 			return nil, err
 		}

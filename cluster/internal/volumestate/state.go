@@ -43,14 +43,6 @@ func (v storedVolume) equal(o storedVolume) bool {
 	return v.Name == o.Name && v.Anywhere == o.Anywhere && v.volumeUser == o.volumeUser && sameLists
 }
 
-// readReport returns the stored volumes of a node.
-func readReport(tx store.ReadTx, nodeID string) (report nodeVolumes, err error) {
-	if r := store.GetResource(tx, nodeID); r != nil {
-		err = records.Decode(r, &report)
-	}
-	return report, err
-}
-
 // volumeUser is the replica that used a volume last.
 type volumeUser struct {
 	UsedBy string `json:",omitempty"` // service, by name

@@ -43,11 +43,9 @@ func storeSurvey(tx store.Tx, nodeID string, in Report, now time.Time) (ask []st
 	if in.Survey == nil {
 		return nil, nil // the node surveys no directories
 	}
-	var old Directories
-	if r := store.GetResource(tx, directoriesID(nodeID)); r != nil {
-		if err := records.Decode(r, &old); err != nil {
-			return nil, err
-		}
+	old, err := records.Get[Directories](tx, directoriesID(nodeID))
+	if err != nil {
+		return nil, err
 	}
 	if in.Run == old.Run && in.Number < old.Number { // a later report has arrived earlier
 		return pathsToSurvey(tx, old.Uses), nil

@@ -27,6 +27,14 @@ func Decode(r *api.Resource, into any) error {
 	return nil
 }
 
+// Get returns the payload of a resource, or the zero value if there is no such resource.
+func Get[T any](tx store.ReadTx, id string) (value T, err error) {
+	if r := store.GetResource(tx, id); r != nil {
+		err = Decode(r, &value)
+	}
+	return value, err
+}
+
 // Put creates or updates a resource.
 func Put(tx store.Tx, kind, id string, value any) error {
 	payload, err := json.Marshal(value)
