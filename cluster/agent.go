@@ -8,7 +8,6 @@ import (
 	"context"
 	"log/slog"
 	"maps"
-	"net/netip"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -141,10 +140,7 @@ func (t *taskAgent) describe(ctx context.Context) (*api.NodeDescription, error) 
 	if d.Engine == nil {
 		d.Engine = new(api.EngineDescription)
 	}
-	labels := make(map[string]string)
-	if t.cfg.Traffic != nil {
-		labels = t.cfg.Traffic.EngineLabels()
-	}
+	labels := t.cfg.Traffic.EngineLabels()
 	maps.Copy(labels, d.Engine.Labels)
 	labels[swarmspec.AddrLabel] = t.addr
 	labels[swarmspec.FixedAddressesLabel] = "true"
@@ -173,11 +169,7 @@ func (t *taskAgent) describe(ctx context.Context) (*api.NodeDescription, error) 
 // addresses returns the value of portaddr.EngineLabel. Each change of it costs a new session, so
 // the addresses of satld's own networks count only while a port is published there.
 func (t *taskAgent) addresses() string {
-	var published map[netip.Addr]bool
-	if t.cfg.Traffic != nil {
-		published = t.cfg.Traffic.PublishedOn()
-	}
-	addrs, err := t.cfg.machine().Usable(published)
+	addrs, err := t.cfg.machine().Usable(t.cfg.Traffic.PublishedOn())
 	if err != nil {
 		t.log.Warn("cannot report this node's addresses", "err", err)
 		return portaddr.Unknown

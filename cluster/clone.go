@@ -58,9 +58,7 @@ func (m *membership) runClone(ctx context.Context) {
 		m.log.Error("cannot record that this machine is a clone", "err", err)
 	}
 	m.cfg.Executor.Sweep(func(string) bool { return false })
-	if m.cfg.Traffic != nil {
-		m.cfg.Traffic.SetRemote(nil)
-	}
+	m.cfg.Traffic.SetRemote(nil)
 	if m.cfg.Reach != nil {
 		m.cfg.Reach(peers.Reach{Self: m.id.NodeID(), Host: hostOf(m.advertise)})
 	}

@@ -21,7 +21,7 @@ import (
 	"satld/network/wireguard"
 )
 
-// Config configures a Node. Executor, StateDir and ListenAddr are required.
+// Config configures a Node. Executor, Traffic, Health, StateDir and ListenAddr are required.
 type Config struct {
 	StateDir   string // the caller holds LockState on it
 	ListenAddr string // host:port for other nodes; the system chooses a port in place of 0
@@ -52,7 +52,7 @@ type Config struct {
 	// default.
 	CertValidity time.Duration
 
-	Traffic    Traffic        // nil: this node exchanges no reports about traffic
+	Traffic    Traffic
 	NodeHealth peers.Settings // how this node observes the others
 	// Overlay reports whether a network of this node is an overlay network. If it is nil, other nodes
 	// do not learn the names of containers without a task.

@@ -208,10 +208,21 @@ func startNode(t testing.TB, dir string, f Executor, change func(*Config)) *runn
 	return r
 }
 
+// open opens a node, with fakes for the required parts that the test has left out.
+func open(t testing.TB, cfg Config) (*Node, error) {
+	if cfg.Traffic == nil {
+		cfg.Traffic = newFakeTraffic()
+	}
+	if cfg.Health == nil {
+		cfg.Health = func(string) any { return nil }
+	}
+	return Open(t.Context(), cfg)
+}
+
 // run opens and runs a node until the end of the test, or its stop.
 func run(t testing.TB, cfg Config) *running {
 	t.Helper()
-	n, err := Open(t.Context(), cfg)
+	n, err := open(t, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

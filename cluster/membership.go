@@ -282,9 +282,6 @@ func (m *membership) registerCalls() {
 		return m.volumes.Report(ctx, true)
 	})
 	calls[rpc.CallGetHealth] = rpc.Handle(rpc.ManagerOnly, func(_ context.Context, _ string, serviceID string) (any, error) {
-		if m.cfg.Health == nil {
-			return nil, errdefs.ErrUnavailable.WithMessage("this node does not report the health of its tasks")
-		}
 		return m.cfg.Health(serviceID), nil
 	})
 }

@@ -184,7 +184,7 @@ func TestListenAddressInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	_, err = Open(t.Context(), Config{StateDir: stateDir(t), ListenAddr: l.Addr().String(), Executor: newFake(), Logger: testLogger()})
+	_, err = open(t, Config{StateDir: stateDir(t), ListenAddr: l.Addr().String(), Executor: newFake(), Logger: testLogger()})
 	if err == nil || !strings.Contains(err.Error(), "--listen-addr") || !strings.Contains(err.Error(), l.Addr().String()) {
 		t.Errorf("open: %v", err)
 	}
@@ -232,7 +232,7 @@ func TestDamagedStore(t *testing.T) {
 	if err := os.WriteFile(path, []byte(strings.Repeat("garbage", 10000)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, err := Open(t.Context(), Config{StateDir: dir, ListenAddr: "127.0.0.1:0", Executor: newFake(), Logger: testLogger()})
+	_, err := open(t, Config{StateDir: dir, ListenAddr: "127.0.0.1:0", Executor: newFake(), Logger: testLogger()})
 	if err == nil || !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), "--force-new-cluster") {
 		t.Errorf("open: %v", err)
 	}
@@ -254,7 +254,7 @@ func TestLostStore(t *testing.T) {
 	}
 	refused := func(what string, force bool) {
 		t.Helper()
-		_, err := Open(t.Context(), Config{StateDir: dir, ListenAddr: "127.0.0.1:0", Executor: newFake(), Logger: testLogger(), ForceNewCluster: force})
+		_, err := open(t, Config{StateDir: dir, ListenAddr: "127.0.0.1:0", Executor: newFake(), Logger: testLogger(), ForceNewCluster: force})
 		if err == nil || !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), what) ||
 			!strings.Contains(err.Error(), "copy") || !strings.Contains(err.Error(), "--force-new-cluster") {
 			t.Errorf("%s (forced: %v): %v", what, force, err)
@@ -317,14 +317,14 @@ func TestStoreOfAnotherCluster(t *testing.T) {
 	}
 	defer id.Close()
 	cfg := Config{StateDir: dir, ListenAddr: "127.0.0.1:0", Executor: newFake(), Logger: testLogger()}
-	if _, err := Open(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), certificates) || !strings.Contains(err.Error(), filepath.Join(dir, "raft")) {
+	if _, err := open(t, cfg); err == nil || !strings.Contains(err.Error(), certificates) || !strings.Contains(err.Error(), filepath.Join(dir, "raft")) {
 		t.Errorf("open: %v", err)
 	}
 	// The same, but with the keys of the store.
 	if err := id.File.ViewAndUpdateHeaders(func(ca.PEMKeyHeaders) (ca.PEMKeyHeaders, error) { return was, nil }); err != nil {
 		t.Fatal(err)
 	}
-	n, err := Open(t.Context(), cfg)
+	n, err := open(t, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -361,7 +361,7 @@ func TestAdvertiseAddr(t *testing.T) {
 // A node whose port fails ends with that error. It would otherwise run on, unreachable.
 func TestListenerFails(t *testing.T) {
 	t.Parallel()
-	n, err := Open(t.Context(), Config{StateDir: stateDir(t), ListenAddr: "127.0.0.1:0", Hostname: "host", Executor: newFake(), Logger: testLogger()})
+	n, err := open(t, Config{StateDir: stateDir(t), ListenAddr: "127.0.0.1:0", Hostname: "host", Executor: newFake(), Logger: testLogger()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -51,7 +51,7 @@ func (w Worker) Run(ctx context.Context) error {
 	}
 	exchange := peertraffic.New(peertraffic.Config{
 		Self: self, Host: host, Table: w.Table, Reports: peers.NewReportSequence(swarmid.NewID()), Settings: w.Settings,
-		Conns: conns, Remotes: w.Directories, Managers: func() []string { return []string{w.Manager} }, Store: empty, Log: w.Log,
+		Conns: conns, Sockets: calls.Sockets, Remotes: w.Directories, Managers: func() []string { return []string{w.Manager} }, Store: empty, Log: w.Log,
 	})
 	exchange.Register(calls.Handlers)
 	http := rpc.NewHTTP(self, conns, func(string) (string, error) { return "", errdefs.ErrNotFound }, nil, w.Log)

@@ -74,7 +74,7 @@ func (s *simulation) start(id string, stored *store.MemoryStore, managers ...str
 		Self: id, Table: n, Conns: n, Reports: peers.NewReportSequence(id), Settings: peers.DefaultSettings(), Remotes: known,
 		Managers: func() []string { return managers }, Store: stored, Manager: stored != nil, Stale: n.stale.Load,
 		Index: n.index.Load, CatchUp: func(context.Context) bool { return !n.thawed.Load() },
-		Reach: s.reach, Tunnels: s.tunnels, File: s.file, Log: slog.New(slog.DiscardHandler),
+		Sockets: rpc.HostSockets{}, Reach: s.reach, Tunnels: s.tunnels, File: s.file, Log: slog.New(slog.DiscardHandler),
 	})
 	n.exchange.detector.Nodes = func() ([]peers.Peer, <-chan struct{}) { return nil, nil } // or it would open connections
 	s.nodes.Store(id, n)

@@ -69,7 +69,7 @@ type Config struct {
 	Self     string
 	Addr     string // that this node advertises
 	Host     string // this node's address for the traffic of overlay networks
-	Table    Table  // nil without traffic: nothing is reported or asked
+	Table    Table
 	Reports  *peers.ReportSequence
 	Settings peers.Settings
 	Reach    func(peers.Reach) // gets the overlay addresses on other nodes; may be nil
@@ -78,7 +78,7 @@ type Config struct {
 	Memory   *PathMemory       // optional
 	Moved    bool              // this node has just got another address
 	Conns    Conns
-	Sockets  rpc.Sockets // nil: those of this machine
+	Sockets  rpc.Sockets
 	Remotes  remotes.Remotes
 	Managers func() []string // the addresses of the other managers
 	Store    *store.MemoryStore
@@ -119,9 +119,6 @@ type Exchange struct {
 
 // New returns an exchange that is ready to run.
 func New(cfg Config) *Exchange {
-	if cfg.Sockets == nil {
-		cfg.Sockets = rpc.HostSockets{}
-	}
 	t := &Exchange{Config: cfg}
 	t.held.init()
 	t.absences.init()
@@ -140,10 +137,6 @@ func New(cfg Config) *Exchange {
 // Run exchanges reports until ctx is done. loaded is closed once the store can be
 // read.
 func (t *Exchange) Run(ctx context.Context, loaded <-chan struct{}) error {
-	if t.Table == nil {
-		<-ctx.Done()
-		return nil
-	}
 	t.Observer.Suspects, t.Observer.OnJudged = t.detector.Suspects, t.apply
 	t.Reports.SetNeeded(t.needed)
 	t.restoreRelays()
@@ -207,7 +200,7 @@ func (t *Exchange) Register(calls map[string]rpc.Call) {
 
 // receiveReport accepts another node's report about its tasks.
 func (t *Exchange) receiveReport(ctx context.Context, caller string, r peers.Report) error {
-	if t.directory == nil || t.Table == nil {
+	if t.directory == nil {
 		return rpc.ErrNotManager
 	}
 	return t.Observer.Receive(ctx, caller, r)
@@ -237,9 +230,6 @@ func (t *Exchange) poll(ctx context.Context, p peers.Peer) (peers.Report, error)
 
 // report returns the report about this node's tasks, unless the caller has it.
 func (t *Exchange) report(_ context.Context, _ string, known reportVersion) (polled, error) {
-	if t.Table == nil {
-		return polled{}, status.Error(codes.Unimplemented, "this node has no traffic")
-	}
 	r := t.ownReport()
 	if known == (reportVersion{r.Boot, r.Seq}) {
 		return polled{Same: true}, nil

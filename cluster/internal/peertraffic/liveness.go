@@ -33,9 +33,6 @@ func (t *Exchange) Unreported(taskID string) bool {
 // lacksOwn reports whether the store says that a task runs on this node, which does not have it. After a
 // power cut, this node can lead before its own agent has reported that.
 func (t *Exchange) lacksOwn(taskID string) bool {
-	if t.Table == nil {
-		return false
-	}
 	for _, id := range []string{swarmspec.ContainerID(taskID), swarmspec.TaskHash(taskID)} { // the latter from earlier releases
 		if _, known := t.Table.Choice(id); known {
 			return false

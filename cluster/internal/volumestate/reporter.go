@@ -111,7 +111,7 @@ type Reporter struct {
 	finished  []string
 }
 
-// NewReporter returns a reporter with a unique name for its run. volumes and binds may be nil.
+// NewReporter returns a reporter with a unique name for its run. volumes may be nil.
 func NewReporter(volumes Volumes, binds Binds, calls *rpc.Router, run string, log *slog.Logger) *Reporter {
 	return &Reporter{
 		volumes: volumes, calls: calls, run: run, log: log, wake: make(chan struct{}, 1),

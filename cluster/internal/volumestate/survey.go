@@ -58,10 +58,7 @@ type surveyor struct {
 }
 
 func (s *surveyor) survey(ctx context.Context) *Survey {
-	var writers map[string][]string
-	if s.binds != nil {
-		writers = s.binds.BindSources()
-	}
+	writers := s.binds.BindSources()
 	paths := slices.Sorted(maps.Keys(writers))
 	for _, p := range s.asked {
 		if _, mounted := writers[p]; !mounted {
