@@ -25,7 +25,7 @@ type bench struct {
 	images  *fakeImages
 	nets    *fakeNetworks
 	traffic *fakeTraffic
-	leader  *fakeLeader // nil: there is no leader
+	leader  *fakeLeader // by default it permits every replacement
 	jails   bool        // Config.JailFirst
 	boot    string      // Config.Boot
 	write   func(string, Record) error
@@ -44,6 +44,7 @@ func newBench(t *testing.T, with ...func(*bench)) *bench {
 		rt:      &fakeRuntime{j: j, on: map[string]*fakeProcess{}, probe: func(string) (int, string) { return 0, "" }},
 		images:  &fakeImages{},
 		nets:    &fakeNetworks{},
+		leader:  &fakeLeader{may: true},
 		traffic: &fakeTraffic{j: j, backends: map[string]traffic.Backend{}},
 	}
 	for _, change := range with {
@@ -73,14 +74,10 @@ func (b *bench) open() {
 }
 
 func (b *bench) config() Config {
-	cfg := Config{
+	return Config{
 		StateDir: b.dir, Hostname: "here", Runtime: b.rt, Images: b.images, Networks: b.nets, Volumes: b.volumes, JailFirst: b.jails, Boot: b.boot,
-		Traffic: b.traffic, Monitor: b.monitor, NewProbe: healthcheck.NewProbe, Events: b.events, write: b.write,
+		Traffic: b.traffic, Leader: b.leader, Monitor: b.monitor, NewProbe: healthcheck.NewProbe, Events: b.events, write: b.write,
 	}
-	if b.leader != nil {
-		cfg.Leader = b.leader
-	}
-	return cfg
 }
 
 // record returns the record of a container.

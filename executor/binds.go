@@ -64,7 +64,7 @@ func (v *containerVolumes) provideSources(ctx context.Context, c *Container) err
 		}
 	}
 	firstWrite := rec.Started.IsZero() && len(mounts.WritableSources(rec.Mounts)) > 0
-	if firstWrite && v.leader != nil {
+	if firstWrite {
 		if err := v.reportNewData(ctx); err != nil {
 			if ctx.Err() != nil {
 				return ctx.Err()

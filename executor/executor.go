@@ -50,7 +50,7 @@ type Config struct {
 	Resolver files.Resolver // nil: containers ask the gateway of their network
 	Monitor  *healthcheck.Monitor
 	NewProbe func(healthcheck.Settings, probe.Target) probe.Probe
-	Leader   Leader // nil: unhealthy tasks are replaced without permission, reports are not kept, and no images come from other nodes
+	Leader   Leader
 	Events   *events.Log
 	Logger   *slog.Logger
 

@@ -48,7 +48,7 @@ func (s *supervisor) handleExit(c *Container, id string, exit jail.Exit) {
 	if len(rec.Required()) > 0 && exit.Code != 0 && !rec.Phase.Stops() && !rebooted {
 		s.awaitOutage(s.bg.ctx, c)
 	}
-	alone := !rebooted && c.restartable() && s.leader != nil && s.askLeader(s.bg.ctx, "", false).err != nil
+	alone := !rebooted && c.restartable() && s.askLeader(s.bg.ctx, "", false).err != nil
 	c.oomEvents.Lock()
 	killed := unseenKill(c.record(), exit)
 	err = c.end(exit, rebooted, alone)

@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"satld/internal/util/fault"
 )
 
 // fakeLeader gives the answers set by the test.
@@ -71,7 +73,12 @@ func (f *fakeLeader) ReportVolumes(context.Context) error {
 	return f.err
 }
 
-func (f *fakeLeader) FetchImage(_ context.Context, ref string) error { return f.fetch(ref) }
+func (f *fakeLeader) FetchImage(_ context.Context, ref string) error {
+	if f.fetch == nil {
+		return fault.NotFound("no such image: %s", ref)
+	}
+	return f.fetch(ref)
+}
 
 func (f *fakeLeader) KeepReport(_ context.Context, taskID string, report []byte) error {
 	f.mu.Lock()

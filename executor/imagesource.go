@@ -17,7 +17,6 @@ import (
 	"satld/image"
 	"satld/internal/model/credentials"
 	"satld/internal/model/reason"
-	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
 
@@ -243,9 +242,6 @@ func (s *imageSource) pull(ctx context.Context, r imageRequest, progress image.P
 
 // fetch gets an image from another node.
 func (s *imageSource) fetch(ctx context.Context, r imageRequest) (image.Image, error) {
-	if s.leader == nil {
-		return image.Image{}, fault.NotFound("no such image: %s", r.ref)
-	}
 	s.log.Info("getting image from another node", "image", r.ref)
 	if err := s.leader.FetchImage(ctx, r.ref); err != nil {
 		return image.Image{}, fmt.Errorf("get image %s from another node: %w", r.ref, err)

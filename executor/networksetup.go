@@ -45,7 +45,7 @@ const (
 // overlay networks for containers of `run`.
 type networkSetup struct {
 	networks Networks
-	leader   Leader // nil: there are no overlay networks
+	leader   Leader
 	registry *registry
 	records  *recordStore
 	bg       *background
@@ -69,9 +69,6 @@ func (m *networkSetup) attach(ctx context.Context, c *Container) (Record, error)
 	for _, e := range rec.Endpoints {
 		if have, known := m.networks.Get(e.NetworkID); known && !have.ClusterAssigns() || e.Addr.IsValid() || e.NetworkID == network.NoneID {
 			continue
-		}
-		if m.leader == nil {
-			return rec, fmt.Errorf("network %s does not exist on this node", e.NetworkID)
 		}
 		addr, err := m.requestAddress(ctx, rec, e)
 		if err != nil {
@@ -126,7 +123,7 @@ func (m *networkSetup) releaseUnused(node *api.Node) {
 	ofContainers := slices.DeleteFunc(slices.Clone(node.Attachments), func(at *api.NetworkAttachment) bool {
 		return at.Network == nil || len(at.Aliases) == 0
 	})
-	if m.leader == nil || len(ofContainers) == 0 {
+	if len(ofContainers) == 0 {
 		return
 	}
 	m.bg.Go(func() {
@@ -313,7 +310,7 @@ func (m *networkSetup) attachment(networkID string) *api.NetworkAttachment {
 // detach frees the addresses that a container of `run` had in overlay networks, when it is
 // removed or disconnected. The cluster frees those of tasks.
 func (m *networkSetup) detach(r Record, left ...Endpoint) {
-	if r.TaskID != "" || m.leader == nil {
+	if r.TaskID != "" {
 		return
 	}
 	for _, e := range left {

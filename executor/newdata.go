@@ -26,7 +26,7 @@ const (
 // could start a successor beside it, or on another node with empty data. A task whose data is known needs no leader.
 func (v *containerVolumes) announceData(ctx context.Context, c *Container) error {
 	t := c.assignment()
-	if v.leader == nil || t == nil {
+	if t == nil {
 		return nil
 	}
 	if c.claimsUnwritten() {

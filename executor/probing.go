@@ -29,14 +29,14 @@ type probes struct {
 	log       logger
 }
 
-// watch has the monitor judge a container's run. stopsAtOnce means that its replacement needs no permission.
-func (p *probes) watch(c *Container, pid int, adopted, stopsAtOnce bool, node *healthNode) {
+// watch has the monitor judge a container's run.
+func (p *probes) watch(c *Container, pid int, adopted bool, node *healthNode) {
 	rec := c.record()
 	dualStack := slices.ContainsFunc(p.networks.Attachments(rec.RuntimeID()), func(a network.Attachment) bool { return a.Addr6.IsValid() })
 	w := healthcheck.Watch{
 		ID: c.id, TaskID: rec.TaskID, Service: rec.ServiceID, Started: rec.Started, Policy: rec.Probing(), Node: node,
 		Setup: taskhealth.Setup{
-			Gated: rec.Probing().GatesRunning, StopsAtOnce: stopsAtOnce,
+			Gated: rec.Probing().GatesRunning, StopsAtOnce: !needsPermission(rec),
 			Ports: rec.Ports, ProbedPorts: rec.ProbedPorts(), UnprobedPort: rec.HasUnprobedPort(), DualStack: dualStack,
 			Label: rec.AdvisoryCheck(), OwnCommand: rec.OwnCommand,
 		},

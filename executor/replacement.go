@@ -20,7 +20,7 @@ const (
 
 // needsPermission reports whether an unhealthy container must wait until the leader permits its
 // stop. Every task must: only a leader can replace it, and only an answer shows that there is one.
-func (s *supervisor) needsPermission(r Record) bool { return r.TaskID != "" && s.leader != nil }
+func needsPermission(r Record) bool { return r.TaskID != "" }
 
 // takesTurns reports whether the leader decides when the task is replaced. That does
 // not apply to a task that has never passed its probe, which serves no clients.
@@ -65,7 +65,7 @@ func (r *run) requestReplacement(rec Record) {
 	case !rec.Replaceable(), rec.Spared == taskhealth.Excused:
 		r.leaderless = time.Time{}
 	case rec.Spared != taskhealth.NotSpared:
-	case !r.needsPermission(rec):
+	case !needsPermission(rec):
 		r.stopUnhealthy("task unhealthy: withdrawn, stopping")
 	case r.answer != nil, r.askAgain != nil:
 	default:

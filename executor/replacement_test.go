@@ -154,7 +154,6 @@ func TestReplacedWithoutPermission(t *testing.T) {
 		never  bool // the task never passes
 	}{
 		"no label":     {nil, &fakeLeader{}, false},
-		"no cluster":   {inTurn, nil, false},
 		"never passed": {inTurn, &fakeLeader{}, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -175,7 +174,7 @@ func TestReplacedWithoutPermission(t *testing.T) {
 			if took := time.Since(begun); !failedForHealth(err) || took != 2*time.Second {
 				t.Errorf("%s: Wait returned %v after %v", name, err, took)
 			}
-			if tc.leader != nil && tc.leader.times() != 2 { // before the stop, and after it
+			if tc.leader.times() != 2 { // before the stop, and after it
 				t.Errorf("%s: the leader was asked %d times", name, tc.leader.times())
 			}
 		})

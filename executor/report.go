@@ -54,7 +54,7 @@ const (
 type reporter struct {
 	dir     string
 	runtime Runtime
-	leader  Leader // nil: no report is kept
+	leader  Leader
 	probes  *probes
 	volumes Volumes
 	traffic Traffic
@@ -67,7 +67,7 @@ type reporter struct {
 // that has passed its probe and is in no rollout has not failed a deploy.
 func (rep *reporter) reportFailure(c *Container, step string) {
 	rec := c.record()
-	if rep.leader == nil || rec.TaskID == "" || rec.Phase.Passed() && !rec.InRollout {
+	if rec.TaskID == "" || rec.Phase.Passed() && !rec.InRollout {
 		return
 	}
 	data, ok := rep.encode(rec, rep.collect(c, rec, step))
@@ -103,9 +103,6 @@ func (rep *reporter) collect(c *Container, rec Record, step string) Report {
 
 // reportUnprepared reports a task that failed before it had a container.
 func (rep *reporter) reportUnprepared(taskID, step, detail string) {
-	if rep.leader == nil {
-		return
-	}
 	rec := Record{TaskID: taskID}
 	if data, ok := rep.encode(rec, Report{State: "failed", Step: step, Name: step + "_failed", Detail: detail}); ok {
 		rep.bg.Go(func() { rep.deliver(rec, data, nil) })
@@ -238,9 +235,6 @@ func permanent(err error) bool {
 
 // resume delivers a report that an earlier daemon could not deliver.
 func (rep *reporter) resume(rec Record) {
-	if rep.leader == nil {
-		return
-	}
 	data, err := os.ReadFile(rep.file(rec.ID))
 	if errors.Is(err, fs.ErrNotExist) {
 		return

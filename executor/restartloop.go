@@ -217,7 +217,7 @@ func (c *Container) restartable() bool {
 // leader answers first: the task has then failed, and gets a successor as usual.
 func (s *supervisor) awaitTurn(c *Container) bool {
 	for s.bg.ctx.Err() == nil {
-		led := s.leader == nil || s.askLeader(s.bg.ctx, "", false).err == nil
+		led := s.askLeader(s.bg.ctx, "", false).err == nil
 		c.mu.Lock()
 		rec, delivered := c.rec, c.delivered
 		c.mu.Unlock()

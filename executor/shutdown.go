@@ -76,7 +76,7 @@ func (d *shutdown) AwaitReported(ctx context.Context) {
 func (d *shutdown) awaitLeader(ctx context.Context, containers []*Container, waits func(*Container) bool) {
 	s := d.supervisor
 	const limit = permissionInterval + electionTime // the leader may be lost just before the next question
-	for led := time.Now(); s.leader != nil && time.Since(led) < limit && slices.ContainsFunc(containers, waits); {
+	for led := time.Now(); time.Since(led) < limit && slices.ContainsFunc(containers, waits); {
 		if time.Since(led) >= permissionInterval && s.askLeader(ctx, "", false).err == nil {
 			led = time.Now()
 		}

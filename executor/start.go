@@ -26,7 +26,7 @@ type supervisor struct {
 	runtime      Runtime
 	images       Images
 	networks     Networks
-	leader       Leader // nil: unhealthy tasks are replaced without permission
+	leader       Leader
 	jailFirst    bool
 	boot         string
 	records      *recordStore
@@ -314,7 +314,7 @@ func (s *supervisor) started(ctx context.Context, c *Container, pid int, at time
 		c.mu.Unlock()
 		loop.Nudge(c.wake)
 	} else {
-		s.probes.watch(c, pid, adopted, !s.needsPermission(rec), health)
+		s.probes.watch(c, pid, adopted, health)
 	}
 	s.bg.Go(func() { s.supervise(c, rec.RuntimeID(), health) })
 	return nil

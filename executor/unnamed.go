@@ -177,7 +177,7 @@ func (v *containerVolumes) reportChanged(ctx context.Context, c *Container) erro
 	if err := v.claimChanged(ctx, c); err != nil {
 		return err
 	}
-	if v.leader == nil || !slices.ContainsFunc(c.record().Mounts, MountPoint.Kept) {
+	if !slices.ContainsFunc(c.record().Mounts, MountPoint.Kept) {
 		return nil
 	}
 	return v.leader.ReportVolumes(ctx)

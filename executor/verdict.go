@@ -92,7 +92,7 @@ func (r *run) withdraw(before Record, a taskhealth.Action) {
 // and the restart policy of its service decides what follows.
 func (r *run) condemn(before Record, a taskhealth.Action) {
 	r.enter(record.PhaseReplaceable, a)
-	if r.needsPermission(before) && !before.Replaceable() {
+	if needsPermission(before) && !before.Replaceable() {
 		r.backends.update(r.bg.ctx, r.c)
 		r.log.with(before).Warn("task unhealthy: withdrawn, waiting to be replaced", "reason", a.Reason)
 	}

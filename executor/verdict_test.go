@@ -5,7 +5,6 @@ package executor
 import (
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -60,64 +59,29 @@ func TestOnlyTheLastVerdictWaits(t *testing.T) {
 	}
 }
 
-// A pass that comes while an unhealthy task is being withdrawn does not save it.
+// A container of `run` needs no permission. So a pass does not save it, even if that arrives before a slow packet
+// filter has let its verdict be carried out.
 func TestPassAfterTheVerdictIsTooLate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t)
-		defer b.close()
-		bad := failingSwitch(b)
-		c := prepared(t, b, webTask(everySecond(3)))
-		if err := c.Start(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		bad.Store(true)
-		time.Sleep(2500 * time.Millisecond)
-		b.traffic.stick(time.Hour)
-		time.Sleep(time.Second) // unhealthy for half a second; the withdrawal is not yet confirmed
-		bad.Store(false)
-		served := false
-		stop := make(chan struct{})
-		var watch sync.WaitGroup
-		watch.Go(func() {
-			for {
-				select {
-				case <-stop:
-					return
-				case <-time.After(time.Millisecond):
-					served = served || b.traffic.serving(taskContainerID("task1"))
-				}
+	for name, hinder := range map[string]func(*fakeTraffic){
+		"while it is withdrawn":   func(f *fakeTraffic) { f.stick(time.Hour) },
+		"while it enters traffic": func(f *fakeTraffic) { f.putStuck = true }, // for 5 s
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBench(t, func(b *bench) { hinder(b.traffic) })
+			defer b.close()
+			bad := failingSwitch(b)
+			time.AfterFunc(1500*time.Millisecond, func() { bad.Store(true) })
+			time.AfterFunc(3500*time.Millisecond, func() { bad.Store(false) })
+			id := startProbed(t, b, map[string]string{"satl.health.action": "replace"}, "on-failure")
+			time.Sleep(7 * time.Second)
+			if r := b.record(id); !r.Phase.Stops() && r.Restarts == 0 {
+				t.Errorf("%s: it is %v after its verdict", name, r.Phase)
+			}
+			if served := b.traffic.serving(id); served && b.record(id).Restarts == 0 {
+				t.Errorf("%s: it serves again", name)
 			}
 		})
-		if err := c.Wait(t.Context()); !failedForHealth(err) || !strings.Contains(err.Error(), "3/3") {
-			t.Errorf("Wait returned %v, want the failed probes that led to the verdict", err)
-		}
-		close(stop)
-		watch.Wait()
-		if served {
-			t.Error("the task served again before it was stopped")
-		}
-	})
-}
-
-// The same if both the verdict and the pass arrive while an earlier change is
-// being confirmed.
-func TestPassQueuedAfterTheVerdictIsTooLate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t)
-		defer b.close()
-		bad := failingSwitch(b)
-		b.traffic.putStuck = true // the first pass takes 5 s to be confirmed
-		time.AfterFunc(1500*time.Millisecond, func() { bad.Store(true) })
-		time.AfterFunc(3500*time.Millisecond, func() { bad.Store(false) })
-		c := prepared(t, b, webTask(everySecond(2)))
-		err := c.Start(t.Context())
-		if err == nil {
-			err = c.Wait(t.Context())
-		}
-		if !failedForHealth(err) || !strings.Contains(err.Error(), "2/2") {
-			t.Errorf("ended with %v, want the failed probes that led to the verdict", err)
-		}
-	})
+	}
 }
 
 func TestUnhealthyIsKilledAfterItsGrace(t *testing.T) {

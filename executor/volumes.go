@@ -58,7 +58,7 @@ type containerVolumes struct {
 	store   Volumes
 	images  Images
 	records *recordStore
-	leader  Leader // may be nil
+	leader  Leader
 	events  eventLog
 	log     logger
 }
@@ -107,7 +107,7 @@ func (v *containerVolumes) provide(ctx context.Context, c *Container, root strin
 		return errors.Join(err, v.undo(ctx, rec.ID, created), image.discard(ctx))
 	}
 	ofService := rec.TaskID != "" || rec.OneOff
-	if ofService && len(created) > 0 && v.leader != nil {
+	if ofService && len(created) > 0 {
 		if err := v.reportNewData(ctx); err != nil {
 			v.log.Warn("cannot report new volumes: if the task fails soon, its successor may run without them", "task_id", rec.TaskID, "err", err)
 		}
