@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"os/exec"
 	"slices"
@@ -55,15 +56,24 @@ func newNode(t testing.TB) *node {
 	}})
 	names := dns.New(tab, dns.Config{ResolvConf: "/nonexistent"})
 	home, _ := m.Get(network.DefaultID)
-	nettest.Must(t, names.Set([]dns.ListenAddr{{Addr: netip.AddrPortFrom(home.Gateway, 53), Subnet: home.Subnet}}))
+	// The bridge may not have the gateway's address yet.
+	freeBind := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) (err error) {
+		controlErr := c.Control(func(fd uintptr) { err = syscall.SetsockoptInt(int(fd), syscall.SOL_IP, syscall.IP_FREEBIND, 1) })
+		return errors.Join(controlErr, err)
+	}}
+	gateway := netip.AddrPortFrom(home.Gateway, 53)
+	udp, udpErr := freeBind.ListenPacket(t.Context(), "udp", gateway.String())
+	tcp, tcpErr := freeBind.Listen(t.Context(), "tcp", gateway.String())
+	nettest.Must(t, errors.Join(udpErr, tcpErr))
+	stopNames := names.Serve(dns.Sockets{UDP: udp, TCP: tcp, Addr: gateway, Client: func() dns.Client { return dns.Client{Subnet: home.Subnet} }})
 	ctx, stop := context.WithCancel(context.Background())
-	done := make(chan error, 2)
+	done := make(chan error, 1)
 	go func() { done <- tab.Run(ctx) }()
-	go func() { done <- names.Run(ctx) }()
 	tab.Settled()
 	t.Cleanup(func() {
 		stop()
-		err := errors.Join(<-done, <-done, tab.Clear(context.Background()), m.Destroy(context.Background()), m.Close())
+		stopNames(context.Background())
+		err := errors.Join(<-done, tab.Clear(context.Background()), m.Destroy(context.Background()), m.Close())
 		if err != nil {
 			t.Error(err)
 		}

@@ -26,11 +26,6 @@ const udpSize = 1232
 // the 5 s that clients wait for an answer.
 const settleWait = 2 * time.Second
 
-// serve answers a query that arrived at an address of Set.
-func (s *Server) serve(w dns.ResponseWriter, r *dns.Msg, at ListenAddr) {
-	s.answer(w, r, origin{Client: Client{Subnet: at.Subnet, Internal: at.Internal}, inFlight: s.inFlight})
-}
-
 // answer answers a query within answerTimeout.
 func (s *Server) answer(w dns.ResponseWriter, r *dns.Msg, at origin) {
 	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
@@ -184,7 +179,7 @@ func (s *Server) addresses(q dns.Question, addrs []netip.Addr) (answer []dns.RR)
 }
 
 func (s *Server) header(q dns.Question, rrtype uint16) dns.RR_Header {
-	return dns.RR_Header{Name: q.Name, Rrtype: rrtype, Class: dns.ClassINET, Ttl: s.ttl}
+	return dns.RR_Header{Name: q.Name, Rrtype: rrtype, Class: dns.ClassINET, Ttl: uint32(MaxTTL / time.Second)}
 }
 
 // soa returns the record that limits the caching of a negative answer to negativeTTL

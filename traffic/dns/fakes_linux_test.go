@@ -115,22 +115,36 @@ func example(w dns.ResponseWriter, r *dns.Msg) {
 
 var place = netip.MustParseAddrPort("127.0.0.1:53")
 
-func start(t testing.TB, cfg Config, places ...ListenAddr) *Server {
+// start serves at place until the test ends.
+func start(t testing.TB, cfg Config) *Server {
+	t.Helper()
+	return startFor(t, cfg, Client{})
+}
+
+func startFor(t testing.TB, cfg Config, client Client) *Server {
 	t.Helper()
 	nettest.Require(t)
 	if cfg.ResolvConf == "" {
 		cfg.ResolvConf = filepath.Join(t.TempDir(), "none")
 	}
-	if len(places) == 0 {
-		places = []ListenAddr{{Addr: place}}
-	}
 	s := New(names, cfg)
-	ctx, stop := context.WithCancel(context.Background())
-	done := make(chan error)
-	go func() { done <- s.Run(ctx) }()
-	t.Cleanup(func() { stop(); nettest.Must(t, <-done) })
-	nettest.Must(t, s.Set(places))
+	stop := serveAtPlace(t, s, client)
+	t.Cleanup(func() { stop(context.Background()) })
 	return s
+}
+
+func serveAtPlace(t testing.TB, s *Server, client Client) (stop func(context.Context)) {
+	t.Helper()
+	udp, err := net.ListenPacket("udp4", place.String())
+	nettest.Must(t, err)
+	tcp, err := net.Listen("tcp4", place.String())
+	nettest.Must(t, err)
+	return s.Serve(Sockets{UDP: udp, TCP: tcp, Addr: place, Client: func() Client { return client }})
+}
+
+// originOf returns the origin of a query of the client, with room to forward it.
+func originOf(client Client) origin {
+	return origin{Client: client, inFlight: make(chan struct{}, maxInFlight)}
 }
 
 func ask(t testing.TB, network, server, name string, qtype uint16, change ...func(*dns.Msg)) *dns.Msg {

@@ -56,7 +56,7 @@ func TestForwardWaitsForSlowResolver(t *testing.T) {
 
 func TestInternalNetworkIsNotForwarded(t *testing.T) {
 	up := newUpstream(t, "127.0.0.53", example)
-	start(t, Config{Upstreams: []netip.AddrPort{up.addr}}, ListenAddr{Addr: place, Internal: true})
+	startFor(t, Config{Upstreams: []netip.AddrPort{up.addr}}, Client{Internal: true})
 	for name, want := range map[string]int{
 		"web.": dns.RcodeSuccess, "unknown.": dns.RcodeNameError, "secret.example.com.": dns.RcodeNameError,
 		"1.2.0.192.in-addr.arpa.": dns.RcodeNameError,
@@ -102,7 +102,7 @@ func TestSearchDomains(t *testing.T) {
 		{"127.0.0.1", "flaky.", dns.TypeA, "SERVFAIL"},
 	} {
 		w, q := &writer{from: &net.UDPAddr{IP: net.ParseIP(c.from)}}, new(dns.Msg).SetQuestion(c.name, c.qtype)
-		s.serve(w, q, ListenAddr{})
+		s.answer(w, q, originOf(Client{}))
 		got := strings.Fields(dns.RcodeToString[w.got.Rcode] + " " + strings.Join(answers(w.got), " "))
 		if strings.Join(got, " ") != c.want || w.got.Id != q.Id || !sameQuestion(w.got, q) {
 			t.Errorf("%+v: %s", c, w.got)

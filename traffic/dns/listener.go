@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/miekg/dns"
@@ -91,9 +90,6 @@ func (s *Server) Serve(on Sockets) (stop func(ctx context.Context)) {
 type listener struct {
 	udp, tcp *dns.Server
 	acceptor *acceptor
-	done     chan struct{} // closed when one of them has ended
-	once     sync.Once
-	closing  atomic.Bool // set by close, which makes the UDP server fail
 }
 
 // start serves a pair of sockets.
@@ -102,7 +98,7 @@ func (s *Server) start(udp net.PacketConn, tcp net.Listener, handler dns.Handler
 	l := &listener{
 		udp:      &dns.Server{PacketConn: udp, Handler: handler, UDPSize: dns.DefaultMsgSize, ReadTimeout: time.Hour}, // a timeout only repeats the read
 		tcp:      &dns.Server{Listener: a, Handler: handler, ReadTimeout: idleTCP, WriteTimeout: idleTCP, IdleTimeout: func() time.Duration { return idleTCP }},
-		acceptor: a, done: make(chan struct{}),
+		acceptor: a,
 	}
 	var started sync.WaitGroup
 	for _, srv := range []*dns.Server{l.udp, l.tcp} {
@@ -112,27 +108,13 @@ func (s *Server) start(udp net.PacketConn, tcp net.Listener, handler dns.Handler
 		go func() {
 			err := srv.ActivateAndServe()
 			up()
-			l.once.Do(func() { close(l.done) })
-			if err != nil && !l.closing.Load() {
+			if err != nil {
 				s.log.Error("DNS listener failed", "addr", udp.LocalAddr(), "err", err)
-				s.retry()
 			}
 		}()
 	}
 	started.Wait()
 	return l
-}
-
-// close closes both sockets at once. Queries in progress get no answer. When it returns, the address
-// can be bound again.
-func (l *listener) close() {
-	// Only the first Close of a socket waits until it is closed, and a dns.Server that is shut down
-	// calls Close in its own goroutine too.
-	l.closing.Store(true)
-	l.udp.PacketConn.Close()
-	now, cancel := context.WithCancel(context.Background())
-	cancel()
-	l.shutdown(now)
 }
 
 // shutdown closes both sockets when the queries in progress are answered or ctx is done.

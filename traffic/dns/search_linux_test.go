@@ -20,7 +20,7 @@ func TestSearchEndsAtService(t *testing.T) {
 		check := func(from, name string, qtype uint16, forwarded bool) {
 			t.Helper()
 			w := &writer{from: &net.UDPAddr{IP: net.ParseIP(from)}}
-			s.serve(w, new(dns.Msg).SetQuestion(name, qtype), ListenAddr{})
+			s.answer(w, new(dns.Msg).SetQuestion(name, qtype), originOf(Client{}))
 			if (w.got.Rcode != dns.RcodeSuccess) != forwarded {
 				t.Errorf("from %s: %s", from, w.got)
 			}

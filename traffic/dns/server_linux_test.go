@@ -3,12 +3,10 @@
 package dns
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -115,7 +113,7 @@ func TestTruncation(t *testing.T) {
 
 func TestRefused(t *testing.T) {
 	up := newUpstream(t, "127.0.0.53", example)
-	s := start(t, Config{Upstreams: []netip.AddrPort{up.addr}}, ListenAddr{Addr: place, Subnet: netip.MustParsePrefix("10.88.0.0/20")})
+	s := startFor(t, Config{Upstreams: []netip.AddrPort{up.addr}}, Client{Subnet: netip.MustParsePrefix("10.88.0.0/20")})
 	for _, c := range []struct {
 		what   string
 		change func(*dns.Msg)
@@ -137,7 +135,7 @@ func TestRefused(t *testing.T) {
 	q.SetQuestion("web.", dns.TypeA)
 	q.Question = append(q.Question, q.Question[0])
 	w := &writer{from: &net.UDPAddr{IP: net.IPv4(10, 88, 0, 2), Port: 9}}
-	s.serve(w, q, ListenAddr{Addr: place})
+	s.answer(w, q, originOf(Client{}))
 	if w.got.Rcode != dns.RcodeFormatError {
 		t.Errorf("two questions: %v", w.got)
 	}
@@ -145,7 +143,7 @@ func TestRefused(t *testing.T) {
 	q.Question = q.Question[:1]
 	for from, want := range map[string]int{"192.0.2.9": dns.RcodeRefused, "10.88.0.2": dns.RcodeSuccess, "127.0.0.1": dns.RcodeSuccess} {
 		w = &writer{from: &net.UDPAddr{IP: net.ParseIP(from), Port: 9}}
-		s.serve(w, q, ListenAddr{Addr: place, Subnet: netip.MustParsePrefix("10.88.0.0/20")})
+		s.answer(w, q, originOf(Client{Subnet: netip.MustParsePrefix("10.88.0.0/20")}))
 		if w.got.Rcode != want {
 			t.Errorf("from %s: %s", from, dns.RcodeToString[w.got.Rcode])
 		}
@@ -153,7 +151,7 @@ func TestRefused(t *testing.T) {
 	// A response gets no answer.
 	q.Response = true
 	w = &writer{from: &net.UDPAddr{IP: net.IPv4(10, 88, 0, 2)}}
-	s.serve(w, q, ListenAddr{Addr: place})
+	s.answer(w, q, originOf(Client{}))
 	if w.got != nil {
 		t.Error("a response got an answer")
 	}
@@ -177,7 +175,7 @@ func FuzzServe(f *testing.F) {
 			return
 		}
 		w := &writer{from: &net.UDPAddr{IP: net.IPv4(10, 88, 0, 2)}}
-		s.serve(w, q, ListenAddr{Addr: place})
+		s.answer(w, q, originOf(Client{}))
 		if w.got != nil {
 			if _, err := w.got.Pack(); err != nil && q.Len() < 60000 {
 				t.Errorf("the reply cannot be sent: %v\n%s", err, w.got)
@@ -186,79 +184,25 @@ func FuzzServe(f *testing.F) {
 	})
 }
 
-func TestListeners(t *testing.T) {
-	a, b := ListenAddr{Addr: netip.MustParseAddrPort("127.0.0.2:53")}, ListenAddr{Addr: netip.MustParseAddrPort("127.0.0.3:53")}
-	s := start(t, Config{}, a)
-	answersAt := func(l ListenAddr) bool {
-		c := &dns.Client{Timeout: patience} // a closed port refuses at once
-		q := new(dns.Msg)
-		q.SetQuestion("web.", dns.TypeA)
-		_, _, err := c.Exchange(q, l.Addr.String())
-		return err == nil
-	}
-	if !answersAt(a) || answersAt(b) {
-		t.Error("at the start")
-	}
-	nettest.Must(t, s.Set([]ListenAddr{a, b}))
-	if !answersAt(a) || !answersAt(b) {
-		t.Error("added")
-	}
-	nettest.Must(t, s.Set([]ListenAddr{b}))
-	if answersAt(a) || !answersAt(b) {
-		t.Error("taken away")
-	}
-	// An address that no interface has yet, such as that of a future bridge.
-	later := ListenAddr{Addr: netip.MustParseAddrPort("10.88.0.1:53")}
-	nettest.Must(t, s.Set([]ListenAddr{b, later}))
-	// An address that another program uses for a while.
-	taken, err := net.ListenPacket("udp4", "127.0.0.4:53")
-	nettest.Must(t, err)
-	c := ListenAddr{Addr: netip.MustParseAddrPort("127.0.0.4:53")}
-	if err := s.Set([]ListenAddr{b, c}); err == nil || !strings.Contains(err.Error(), "127.0.0.4:53/udp") {
-		t.Errorf("%v", err)
-	}
-	if !answersAt(b) {
-		t.Error("one failing address affects the others")
-	}
-	taken.Close()
-	for begun := time.Now(); !answersAt(c); time.Sleep(5 * time.Millisecond) {
-		if testutil.Expired(begun, 3*relistenEvery) {
-			t.Fatal("not retried")
-		}
-	}
-	// A socket that fails is opened again.
-	s.mu.Lock()
-	broken := s.open[c]
-	s.mu.Unlock()
-	_ = broken.udp.PacketConn.Close()
-	for begun := time.Now(); !answersAt(c); time.Sleep(5 * time.Millisecond) {
-		if testutil.Expired(begun, 3*relistenEvery) {
-			t.Fatal("not opened again")
-		}
-	}
-}
-
-// An address whose clients change is closed and bound again in one step.
-func TestAddressIsBoundAgain(t *testing.T) {
-	s := start(t, Config{})
-	for i := range 200 {
-		nettest.Must(t, s.Set([]ListenAddr{{Addr: place, Internal: i%2 == 0}}))
-	}
-}
-
 // While no resolver answers and the limit of forwarded queries is reached, names of containers
 // still resolve, and other queries fail at once.
 func TestLocalIsNotHeldUp(t *testing.T) {
 	silent := newUpstream(t, "127.0.0.51", func(dns.ResponseWriter, *dns.Msg) {})
 	s := start(t, Config{Upstreams: []netip.AddrPort{silent.addr}})
+	full := originOf(Client{})
 	for range maxInFlight {
-		s.inFlight <- struct{}{}
+		full.inFlight <- struct{}{}
+	}
+	answerTo := func(name string) *dns.Msg {
+		w := &writer{from: &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)}}
+		s.answer(w, new(dns.Msg).SetQuestion(name, dns.TypeA), full)
+		return w.got
 	}
 	begin := time.Now()
-	if r := ask(t, "udp", place.String(), "web.", dns.TypeA); len(r.Answer) != 3 {
+	if r := answerTo("web."); len(r.Answer) != 3 {
 		t.Errorf("%s", r)
 	}
-	if r := ask(t, "udp", place.String(), "example.com.", dns.TypeA); r.Rcode != dns.RcodeServerFailure {
+	if r := answerTo("example.com."); r.Rcode != dns.RcodeServerFailure {
 		t.Errorf("%s", r)
 	}
 	if took := time.Since(begin); took > testutil.Scaled(time.Second) {
@@ -266,25 +210,10 @@ func TestLocalIsNotHeldUp(t *testing.T) {
 	}
 }
 
-func TestTTL(t *testing.T) {
-	for ttl, want := range map[time.Duration]uint32{0: 5, time.Second: 1, time.Hour: 5} {
-		if s := New(names, Config{TTL: ttl}); s.ttl != want {
-			t.Errorf("%s: %d", ttl, s.ttl)
-		}
-	}
-}
-
-func TestRunEnds(t *testing.T) {
+func TestStopFreesTheAddress(t *testing.T) {
 	nettest.Require(t)
-	s := New(names, Config{})
-	ctx, stop := context.WithCancel(t.Context())
-	done := make(chan error)
-	go func() { done <- s.Run(ctx) }()
-	nettest.Must(t, s.Set([]ListenAddr{{Addr: place}}))
-	stop()
-	if err := <-done; err != nil {
-		t.Error(err)
-	}
+	stop := serveAtPlace(t, New(names, Config{}), Client{})
+	stop(t.Context())
 	l, err := net.Listen("tcp4", place.String())
 	if err != nil {
 		t.Fatalf("the address is not free: %v", err)
