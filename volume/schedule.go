@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"satld/internal/model/volumeapi"
 	"satld/internal/util/fault"
 )
 
@@ -55,14 +56,14 @@ func CheckLabels(labels, options map[string]string) error {
 			if _, err := HookTimeout(labels); err != nil {
 				return err
 			}
-		case PlacementLabel:
-			if value != PlaceAnywhere {
-				return fault.Invalid("label %s must be %s, not %q", name, PlaceAnywhere, value)
+		case volumeapi.PlacementLabel:
+			if value != volumeapi.PlaceAnywhere {
+				return fault.Invalid("label %s must be %s, not %q", name, volumeapi.PlaceAnywhere, value)
 			}
 		case LabelBefore, LabelAfter:
 		default:
 			if strings.HasPrefix(name, labelPrefix) {
-				return fault.Invalid("unknown label %s: the labels %s* are %s, %s, %s, %s and %s", name, labelPrefix, PlacementLabel, LabelSchedule, LabelBefore, LabelAfter, LabelTimeout)
+				return fault.Invalid("unknown label %s: the labels %s* are %s, %s, %s, %s and %s", name, labelPrefix, volumeapi.PlacementLabel, LabelSchedule, LabelBefore, LabelAfter, LabelTimeout)
 			}
 		}
 	}

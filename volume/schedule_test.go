@@ -10,6 +10,8 @@ import (
 
 	"github.com/containerd/errdefs"
 	"pgregory.net/rapid"
+
+	"satld/internal/model/volumeapi"
 )
 
 func mustSchedule(t interface{ Fatal(...any) }, text string) Schedule {
@@ -45,8 +47,8 @@ func TestCheckLabels(t *testing.T) {
 		{LabelTimeout, "0s", nil, "such as 30s"},
 		{LabelTimeout, "2h", nil, "at most 1h"},
 		{"satl.volume.snapshot", "hourly:1", nil, "unknown label satl.volume.snapshot: the labels satl.volume.* are "},
-		{PlacementLabel, PlaceAnywhere, nil, ""},
-		{PlacementLabel, "node", nil, "must be any"},
+		{volumeapi.PlacementLabel, volumeapi.PlaceAnywhere, nil, ""},
+		{volumeapi.PlacementLabel, "node", nil, "must be any"},
 		{"tier", "back", nil, ""},
 	} {
 		err := CheckLabels(map[string]string{c.name: c.value}, c.options)

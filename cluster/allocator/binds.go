@@ -14,13 +14,13 @@ import (
 	"satld/internal/host/hostdir"
 	"satld/internal/host/mounttable"
 	"satld/internal/model/traits"
+	"satld/internal/model/volumeapi"
 	"satld/swarmspec"
-	"satld/volume"
 )
 
 // orLeave ends the advice for a task that waits for a directory.
 const orLeave = "If the service can do without this data, or other nodes have it too, give it the label " +
-	traits.LabelBindPlacement + "=" + volume.PlaceAnywhere
+	traits.LabelBindPlacement + "=" + volumeapi.PlaceAnywhere
 
 // placeByBinds narrows the placement that a task has by its volumes to a node with the data of its bind mounts.
 func (p *volumePlacer) placeByBinds(t *api.Task, at placement) placement {

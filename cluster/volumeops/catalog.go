@@ -247,7 +247,7 @@ func (c *Catalog) checkNeeded(ctx context.Context, v volume.Volume) error {
 	if len(v.Users) > 0 { // which Remove reports
 		return nil
 	}
-	if v.Anonymous() && !isClaimed(v) || !volume.HoldsTasks(v.Labels, v.Options) || cmp.Or(v.Problem, c.Volumes.Check(ctx, v.Name)) != nil {
+	if v.Anonymous() && !isClaimed(v) || !volumeapi.HoldsTasks(v.Labels, v.Options) || cmp.Or(v.Problem, c.Volumes.Check(ctx, v.Name)) != nil {
 		return nil // tasks lose nothing with it
 	}
 	needed, err := c.Cluster.NeededVolumes(ctx)

@@ -83,7 +83,7 @@ func withoutRemains(volumes []volumeapi.Volume, locations []cluster.VolumeLocati
 func warnOfNamesakes(volumes []volumeapi.Volume) {
 	namesakes := make(map[string][]*volumeapi.Volume)
 	for i := range volumes {
-		if v := &volumes[i]; v.Problem == "" && volume.HoldsTasks(v.Labels, v.Options) {
+		if v := &volumes[i]; v.Problem == "" && volumeapi.HoldsTasks(v.Labels, v.Options) {
 			namesakes[v.Name] = append(namesakes[v.Name], v)
 		}
 	}

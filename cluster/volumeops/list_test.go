@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"satld/internal/model/volumeapi"
-	"satld/volume"
 )
 
 // TestNamesakes checks which volumes of one name get a warning.
@@ -19,7 +18,7 @@ func TestNamesakes(t *testing.T) {
 		"a lost node returned":      {volumeapi.Volume{Users: running}, volumeapi.Volume{Users: stopped}, true},
 		"a global service":          {volumeapi.Volume{Users: running}, volumeapi.Volume{Users: running}, false},
 		"a move":                    {volumeapi.Volume{Users: running}, volumeapi.Volume{Problem: "it is moving"}, false},
-		"tasks that run everywhere": {volumeapi.Volume{Labels: map[string]string{volume.PlacementLabel: volume.PlaceAnywhere}}, volumeapi.Volume{}, false},
+		"tasks that run everywhere": {volumeapi.Volume{Labels: map[string]string{volumeapi.PlacementLabel: volumeapi.PlaceAnywhere}}, volumeapi.Volume{}, false},
 	} {
 		list := []volumeapi.Volume{c.a, {Name: "other"}, c.b}
 		warnOfNamesakes(list)

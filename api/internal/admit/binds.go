@@ -5,13 +5,13 @@ package admit
 import (
 	"fmt"
 
-	"satld/volume"
+	"satld/internal/model/volumeapi"
 )
 
 // checkBindPlacement checks the label that lets tasks leave their directories.
 func checkBindPlacement(value string) string {
-	if value == volume.PlaceAnywhere {
+	if value == volumeapi.PlaceAnywhere {
 		return ""
 	}
-	return fmt.Sprintf("must be %s, not %q", volume.PlaceAnywhere, value)
+	return fmt.Sprintf("must be %s, not %q", volumeapi.PlaceAnywhere, value)
 }

@@ -82,7 +82,7 @@ func TestDocsListTheLabels(t *testing.T) {
 			{volume.LabelBefore, "sync", "a shell command that runs in the volume's containers before each snapshot, clone and export. If the command fails, satld does not make the copy"},
 			{volume.LabelAfter, "rm /tmp/frozen", "a shell command that runs afterwards, even if the snapshot has failed"},
 			{volume.LabelTimeout, "1m", "the time limit of each command; unset: " + volume.DefaultHookTimeout.String()},
-			{volume.PlacementLabel, volume.PlaceAnywhere, "tasks do not [return to the volume's node](scheduling.md#tasks-and-their-volumes). Use it for caches"},
+			{volumeapi.PlacementLabel, volumeapi.PlaceAnywhere, "tasks do not [return to the volume's node](scheduling.md#tasks-and-their-volumes). Use it for caches"},
 		},
 	} {
 		rows := [][]string{{"Label", "For example", "Meaning"}}

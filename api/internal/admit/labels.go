@@ -36,7 +36,6 @@ import (
 	"satld/jail"
 	"satld/orchestrator"
 	"satld/swarmspec"
-	"satld/volume"
 )
 
 // maxDrain is the maximum drain time. A longer one is probably a wrong unit, and
@@ -300,7 +299,7 @@ func admitScheduling(spec *swarm.ServiceSpec) error {
 	}
 	if data, pinned := traits.OfRequest(spec).Anchor(); pinned && spec.Labels[orchestrator.LabelRebalance] == "true" {
 		return fault.Invalid("label %s cannot be used with %s, because tasks stay with their data: remove the label, or give the volume the label %s=%s",
-			orchestrator.LabelRebalance, data, volume.PlacementLabel, volume.PlaceAnywhere)
+			orchestrator.LabelRebalance, data, volumeapi.PlacementLabel, volumeapi.PlaceAnywhere)
 	}
 	return nil
 }

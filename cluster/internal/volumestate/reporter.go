@@ -13,6 +13,7 @@ import (
 	"satld/cluster/internal/rpc"
 	"satld/internal/host/platform"
 	"satld/internal/model/replica"
+	"satld/internal/model/volumeapi"
 	"satld/internal/util/keylock"
 	"satld/internal/util/loop"
 	"satld/volume"
@@ -212,14 +213,14 @@ func (r *Reporter) send(ctx context.Context, always bool) error {
 // come first.
 func (r *Reporter) list() []Reported {
 	all := slices.DeleteFunc(r.volumes.List(), func(v volume.Volume) bool {
-		return v.Anonymous() && v.Labels[replica.Label] == "" || volume.Elsewhere(v.Options)
+		return v.Anonymous() && v.Labels[replica.Label] == "" || volumeapi.Elsewhere(v.Options)
 	})
 	if r.truncated {
 		slices.SortStableFunc(all, func(a, b volume.Volume) int { return min(len(b.Users), 1) - min(len(a.Users), 1) })
 	}
 	out, size := []Reported{}, 0
 	for _, v := range all {
-		reported := Reported{v.Name, v.Labels[volume.PlacementLabel] == volume.PlaceAnywhere, replica.ClaimIn(v.Labels), offersIn(v.Labels)}
+		reported := Reported{v.Name, v.Labels[volumeapi.PlacementLabel] == volumeapi.PlaceAnywhere, replica.ClaimIn(v.Labels), offersIn(v.Labels)}
 		if size += reported.size(); size > maxVolumeReport {
 			if !r.truncated {
 				r.log.Warn("this node has too many volumes: tasks may not return to those that no container has", "reported", len(out))
@@ -240,7 +241,7 @@ func (r *Reporter) listElsewhere(listed []Reported) (names []string, complete bo
 		size += v.size()
 	}
 	for _, v := range r.volumes.List() {
-		if v.Anonymous() || !volume.Elsewhere(v.Options) {
+		if v.Anonymous() || !volumeapi.Elsewhere(v.Options) {
 			continue
 		}
 		if size += len(v.Name) + volumeOverhead; size > maxVolumeReport {

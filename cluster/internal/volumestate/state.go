@@ -54,7 +54,7 @@ type volumeUser struct {
 type Location struct {
 	Volume    string
 	NodeID    string
-	Anywhere  bool     // tasks may run on other nodes; see volume.PlacementLabel
+	Anywhere  bool     // tasks may run on other nodes; see volumeapi.PlacementLabel
 	MovedFrom []string // the nodes that had the volume before, by ID
 	UsedBy    string   // the service whose task used it last, by name
 	Slot      uint64   // of that task

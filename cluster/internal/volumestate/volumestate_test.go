@@ -17,6 +17,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/cluster/internal/rpc"
+	"satld/internal/model/volumeapi"
 	"satld/volume"
 )
 
@@ -59,7 +60,7 @@ func TestReportedVolumes(t *testing.T) {
 	f := new(listed)
 	f.volumes = []volume.Volume{
 		{Name: "anonymous", Labels: map[string]string{volume.AnonymousLabel: ""}},
-		{Name: "cache", Labels: map[string]string{volume.PlacementLabel: volume.PlaceAnywhere}},
+		{Name: "cache", Labels: map[string]string{volumeapi.PlacementLabel: volumeapi.PlaceAnywhere}},
 		{Name: "data"},
 		{Name: "export", Options: map[string]string{"type": "nfs", "device": ":/export", "o": "addr=10.0.0.1"}},
 	}
@@ -70,7 +71,7 @@ func TestReportedVolumes(t *testing.T) {
 	for _, length := range []int{10, 255} {
 		f.volumes = nil
 		for i := range 50000 {
-			f.volumes = append(f.volumes, volume.Volume{Name: fmt.Sprintf("%0*d", length, i), Labels: map[string]string{volume.PlacementLabel: volume.PlaceAnywhere}})
+			f.volumes = append(f.volumes, volume.Volume{Name: fmt.Sprintf("%0*d", length, i), Labels: map[string]string{volumeapi.PlacementLabel: volumeapi.PlaceAnywhere}})
 		}
 		body, err := json.Marshal(Report{Volumes: r.list()})
 		if err != nil || len(body) > rpc.WorkerMessage*3/4 || len(r.list()) < 1000 {

@@ -18,7 +18,7 @@ import (
 // Labels that Describe reads.
 const (
 	// LabelBindPlacement is the service label that lets tasks leave the directories that they mount. Its only
-	// value is volume.PlaceAnywhere.
+	// value is volumeapi.PlaceAnywhere.
 	LabelBindPlacement = "satl.bind.placement"
 	// LabelCanaries is how many new tasks start beside old ones before the update holds: a number, or "all".
 	LabelCanaries = "satl.update.canaries"
