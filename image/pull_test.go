@@ -25,6 +25,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"satld/internal/host/registries"
 )
 
 // progressLog records the calls of a Progress.
@@ -392,12 +394,12 @@ func TestPullOnce(t *testing.T) {
 func TestPlainHTTP(t *testing.T) {
 	var mu sync.Mutex
 	schemes := map[string]bool{}
-	s := open(t, Config{Transport: roundTripper(func(req *http.Request) (*http.Response, error) {
+	s := open(t, Config{Registries: registries.New(registries.Config{Transport: roundTripper(func(req *http.Request) (*http.Response, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		schemes[req.URL.Scheme+"://"+req.URL.Host] = true
 		return nil, errors.New("no network in this test")
-	})})
+	})})})
 	for _, host := range []string{"10.1.2.3:5000", "192.168.1.1", "printer.local", "registry.example.com:80", "127.0.0.1.example.com:5000"} {
 		if _, err := s.Pull(t.Context(), host+"/web:1", "", Auth{Username: "me", Password: "secret"}, nil); err == nil {
 			t.Errorf("pulling from %s succeeded without a network", host)

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -33,11 +32,8 @@ type Config struct {
 	// selects the dataset that is mounted at StateDir, if any; "off" selects
 	// none.
 	ZFSRoot string
-	// Registries connects to registries; nil selects a client with Transport and no other settings.
+	// Registries connects to registries; nil selects a client with no settings.
 	Registries *registries.Client
-	// Transport is used without Registries; nil selects one with time limits. Plain
-	// HTTP is refused except to loopback.
-	Transport http.RoundTripper
 
 	// tools replaces the tools of a FreeBSD host in tests.
 	tools command.Runner
@@ -94,7 +90,7 @@ func Open(c Config) (*Store, error) {
 	}
 	c.Logger = cmp.Or(c.Logger, slog.Default())
 	if c.Registries == nil {
-		c.Registries = registries.New(registries.Config{Transport: c.Transport})
+		c.Registries = registries.New(registries.Config{})
 	}
 	dir := filepath.Join(c.StateDir, "images")
 	s := &Store{log: c.Logger, registries: c.Registries, tmp: filepath.Join(dir, "tmp")}
