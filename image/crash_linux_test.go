@@ -32,7 +32,7 @@ func init() {
 		if err != nil {
 			return err
 		}
-		_, err = s.Load(context.Background(), os.Stdin, func(status, id string, current, total int64) {
+		_, err = s.Load(context.Background(), os.Stdin, nil, func(status, id string, current, total int64) {
 			if os.Getenv("DIE") != "" && current > 0 {
 				unix.Kill(os.Getpid(), unix.SIGKILL)
 			}
@@ -60,7 +60,7 @@ func init() {
 		ctx := context.Background()
 		fmt.Println("ready")
 		for i := 0; ; i++ {
-			images, err := s.Load(ctx, bytes.NewReader(archive), nil)
+			images, err := s.Load(ctx, bytes.NewReader(archive), nil, nil)
 			if err != nil {
 				return err
 			}

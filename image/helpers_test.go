@@ -106,7 +106,7 @@ func (w testWriter) Write(p []byte) (int, error) {
 
 func load(t testing.TB, s *Store, archive []byte) Image {
 	t.Helper()
-	images, err := s.Load(t.Context(), bytes.NewReader(archive), nil)
+	images, err := s.Load(t.Context(), bytes.NewReader(archive), nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,14 +14,9 @@ import (
 
 // Load reads a `docker save` or OCI archive. It loads all images in it or, after
 // an error, none. RepoTags of the returned images are the names given in the
-// archive.
-func (s *Store) Load(ctx context.Context, archive io.Reader, progress Progress) ([]Image, error) {
-	return s.LoadPlatforms(ctx, archive, nil, progress)
-}
-
-// LoadPlatforms is like Load, but if platforms such as linux/amd64 are chosen, it loads only the images for these.
-// The error is ErrNotFound if the archive has none.
-func (s *Store) LoadPlatforms(ctx context.Context, archive io.Reader, chosen []string, progress Progress) ([]Image, error) {
+// archive. If platforms such as linux/amd64 are chosen, it loads only the images for these,
+// and the error is ErrNotFound if the archive has none.
+func (s *Store) Load(ctx context.Context, archive io.Reader, chosen []string, progress Progress) ([]Image, error) {
 	wanted, err := platforms.ParseAll(chosen)
 	if err != nil {
 		return nil, fault.Invalid("%v", err)

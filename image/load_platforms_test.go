@@ -33,7 +33,7 @@ func TestLoadPlatforms(t *testing.T) {
 		archive := tarOf(t, append(slices.Clone(blobs), file{Name: name, Body: string(description)})...)
 		for chosen, want := range map[string]string{"linux/amd64": "amd64", "linux/arm64/v8": "arm64", "linux/riscv64": ""} {
 			s := open(t, Config{})
-			_, err := s.LoadPlatforms(t.Context(), bytes.NewReader(archive), []string{chosen}, nil)
+			_, err := s.Load(t.Context(), bytes.NewReader(archive), []string{chosen}, nil)
 			switch got := s.List(); {
 			case want == "" && (len(got) > 0 || !errdefs.IsNotFound(err) && !errdefs.IsInvalidArgument(err)),
 				want != "" && (err != nil || len(got) != 1 || got[0].Config.Architecture != want):

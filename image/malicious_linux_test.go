@@ -64,7 +64,7 @@ func TestHostileArchives(t *testing.T) {
 		layer := tarOf(t, append([]file{{Name: "first", Body: "x"}}, entries...)...)
 		for how, err := range map[string]error{
 			"load": func() error {
-				_, err := s.Load(t.Context(), bytes.NewReader(saved(t, "evil:1", v1.Config{}, layer)), nil)
+				_, err := s.Load(t.Context(), bytes.NewReader(saved(t, "evil:1", v1.Config{}, layer)), nil, nil)
 				return err
 			}(),
 			"import": func() error {

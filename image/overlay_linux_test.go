@@ -262,10 +262,10 @@ func TestFullDisk(t *testing.T) {
 	}
 	_, err := s.Import(t.Context(), bytes.NewReader(big), "big:1", "", "", nil)
 	full("import", err)
-	_, err = s.Load(t.Context(), bytes.NewReader(saved(t, "big:1", v1.Config{}, big)), nil)
+	_, err = s.Load(t.Context(), bytes.NewReader(saved(t, "big:1", v1.Config{}, big)), nil, nil)
 	full("load of a large archive", err)
 	half := tarOf(t, file{Name: "a", Body: string(noise(1800 << 10))})
-	_, err = s.Load(t.Context(), bytes.NewReader(saved(t, "half:1", v1.Config{}, half)), nil)
+	_, err = s.Load(t.Context(), bytes.NewReader(saved(t, "half:1", v1.Config{}, half)), nil, nil)
 	full("load whose layer does not fit beside the archive", err)
 	reg := newRegistry(t)
 	_, err = s.Pull(t.Context(), reg.push(t, "big:1", imageOf(t, here, big)), "", Auth{}, nil)

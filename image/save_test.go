@@ -46,7 +46,7 @@ func TestSave(t *testing.T) {
 		t.Errorf("saved as %s, want %s (%v)", id, img.ID, err)
 	}
 	s2 := open(t, Config{})
-	images, err := s2.Load(t.Context(), bytes.NewReader(out.Bytes()), nil)
+	images, err := s2.Load(t.Context(), bytes.NewReader(out.Bytes()), nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func TestLoadOCI(t *testing.T) {
 	}
 	archive := tarOfDir(t, dir)
 	s := open(t, Config{})
-	images, err := s.Load(t.Context(), bytes.NewReader(gzipped(archive)), nil)
+	images, err := s.Load(t.Context(), bytes.NewReader(gzipped(archive)), nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +105,7 @@ func TestLoadOCI(t *testing.T) {
 	manifest, _ := img.Digest()
 	blob := filepath.Join(dir, "blobs/sha256", manifest.Hex)
 	write(t, strings.ReplaceAll(content(t, blob), "application", "Application"), blob)
-	if _, err := s.Load(t.Context(), bytes.NewReader(tarOfDir(t, dir)), nil); !errdefs.IsInvalidArgument(err) {
+	if _, err := s.Load(t.Context(), bytes.NewReader(tarOfDir(t, dir)), nil, nil); !errdefs.IsInvalidArgument(err) {
 		t.Errorf("loading a changed manifest: unexpected error %v", err)
 	}
 	checkTidy(t, s)
@@ -158,7 +158,7 @@ func TestLoadRefuses(t *testing.T) {
 		"diff ID climbs": tarOf(t, file{Name: "c", Body: `{"os":"linux","rootfs":{"type":"layers","diff_ids":["sha256:../../../../../../../../../../../../../../../../../../../../../../x"]}}`},
 			file{Name: "l", Body: "x"}, file{Name: "manifest.json", Body: `[{"Config":"c","Layers":["l"]}]`}),
 	} {
-		if _, err := s.Load(t.Context(), bytes.NewReader(archive), nil); !errdefs.IsInvalidArgument(err) {
+		if _, err := s.Load(t.Context(), bytes.NewReader(archive), nil, nil); !errdefs.IsInvalidArgument(err) {
 			t.Errorf("%s: %v, want an invalid argument", what, err)
 		} else {
 			t.Logf("%s: %v", what, err)
@@ -168,7 +168,7 @@ func TestLoadRefuses(t *testing.T) {
 	// One bad image among good ones: none of them is kept.
 	good, _ := savedMembers(t, "good:1", v1.Config{}, baseLayer(t))
 	both := append(good[:len(good)-1], file{Name: "manifest.json", Body: strings.Replace(good[len(good)-1].Body, "]}]", `]},{"Config":"none","Layers":[]}]`, 1)})
-	if _, err := s.Load(t.Context(), bytes.NewReader(tarOf(t, both...)), nil); !errdefs.IsInvalidArgument(err) || len(s.List()) != 0 {
+	if _, err := s.Load(t.Context(), bytes.NewReader(tarOf(t, both...)), nil, nil); !errdefs.IsInvalidArgument(err) || len(s.List()) != 0 {
 		t.Errorf("a bad image after a good one: %v, images %v", err, s.List())
 	}
 	checkTidy(t, s)

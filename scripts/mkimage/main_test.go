@@ -54,7 +54,7 @@ func TestImageLoads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	images, err := s.Load(t.Context(), bytes.NewReader(data), nil)
+	images, err := s.Load(t.Context(), bytes.NewReader(data), nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -61,7 +61,13 @@ func (f *fakeImages) RemoteTags(_ context.Context, repository string, _ image.Au
 	return f.remote, nil
 }
 
-func (f *fakeImages) Load(ctx context.Context, r io.Reader, p image.Progress) ([]image.Image, error) {
+// Load has an archive with bb:1 if a platform is chosen.
+func (f *fakeImages) Load(ctx context.Context, r io.Reader, chosen []string, p image.Progress) ([]image.Image, error) {
+	if len(chosen) > 0 {
+		if err := bbImage().CheckPlatform("bb:1", chosen[0]); err != nil {
+			return nil, err
+		}
+	}
 	if f.load == nil {
 		return nil, errdefs.ErrInvalidArgument
 	}

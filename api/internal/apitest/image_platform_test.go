@@ -14,14 +14,6 @@ import (
 	"satld/image"
 )
 
-// LoadPlatforms has an archive with bb:1.
-func (f *fakeImages) LoadPlatforms(ctx context.Context, r io.Reader, chosen []string, p image.Progress) ([]image.Image, error) {
-	if err := bbImage().CheckPlatform("bb:1", chosen[0]); err != nil {
-		return nil, err
-	}
-	return f.Load(ctx, r, p)
-}
-
 func TestImageRequestsChoosePlatform(t *testing.T) {
 	f := newFixture(t)
 	withImages(f)

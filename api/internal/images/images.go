@@ -40,10 +40,8 @@ type Backend interface {
 	// Push uploads an image to its registry, and returns the digest and size of its
 	// manifest.
 	Push(ctx context.Context, ref string, auth image.Auth, progress image.Progress) (v1.Descriptor, error)
-	// Load reads an archive of `docker save`, or an OCI archive.
-	Load(ctx context.Context, archive io.Reader, progress image.Progress) ([]image.Image, error)
-	// LoadPlatforms is like Load, for the images of some platforms.
-	LoadPlatforms(ctx context.Context, archive io.Reader, chosen []string, progress image.Progress) ([]image.Image, error)
+	// Load reads an archive of `docker save`, or an OCI archive: the images of the chosen platforms, or all if none is chosen.
+	Load(ctx context.Context, archive io.Reader, chosen []string, progress image.Progress) ([]image.Image, error)
 	// Save writes an archive as `docker save` does.
 	Save(ctx context.Context, refs []string, w io.Writer) error
 	// Import creates an image from a root file system archive; changes are
@@ -275,12 +273,4 @@ func (h *Handler) findChosen(r *http.Request, param platformParam, ref string) (
 		}
 	}
 	return img, err
-}
-
-// loadChosen loads the images of the chosen platforms from an archive, or all if none is chosen.
-func (h *Handler) loadChosen(ctx context.Context, archive io.Reader, chosen []string, progress image.Progress) ([]image.Image, error) {
-	if len(chosen) == 0 {
-		return h.Images.Load(ctx, archive, progress)
-	}
-	return h.Images.LoadPlatforms(ctx, archive, chosen, progress)
 }

@@ -207,7 +207,7 @@ func (h *Handler) load(w http.ResponseWriter, r *http.Request) error {
 	if !httpx.QueryBoolDefault(r, "quiet", true) {
 		progress = out.Report
 	}
-	images, err := h.loadChosen(ctx, r.Body, chosen, progress)
+	images, err := h.Images.Load(ctx, r.Body, chosen, progress)
 	for _, img := range images {
 		h.publish(dockerevents.ActionLoad, img.ID, img.ID, img.Config.Config.Labels)
 		for _, tag := range img.RepoTags {
