@@ -199,7 +199,6 @@ func TestRestartKeepsPools(t *testing.T) {
 		if err := tab.Put(t.Context(), task(3, serving)); err == nil {
 			t.Error("a change after Run has returned is confirmed")
 		}
-		must(t, tab.Clear(t.Context()))
 		// Without Settled, it continues after a second.
 		f2 := &fakeFilter{}
 		tab = New(Config{Redirector: f2})

@@ -73,7 +73,7 @@ func newNode(t testing.TB) *node {
 	t.Cleanup(func() {
 		stop()
 		stopNames(context.Background())
-		err := errors.Join(<-done, tab.Clear(context.Background()), m.Destroy(context.Background()), m.Close())
+		err := errors.Join(<-done, filter.Clear(context.Background()), m.Destroy(context.Background()), m.Close())
 		if err != nil {
 			t.Error(err)
 		}

@@ -389,11 +389,6 @@ func (t *Table) Distinct(serviceID string) bool {
 // that says since when it is not and why.
 func (t *Table) Health() error { return t.progress.problem() }
 
-// Clear removes everything of ours from the packet filter. It is for the uninstall,
-// after Run has returned. A daemon that merely stops leaves the filter alone, so
-// that clients notice nothing.
-func (t *Table) Clear(ctx context.Context) error { return t.cfg.Redirector.Clear(ctx) }
-
 // NoRedirector leaves published ports and routes to the operator (--redirect off).
 type NoRedirector struct{}
 

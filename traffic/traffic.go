@@ -128,7 +128,8 @@ type Redirector interface {
 	// other methods. If it runs out of time, the error has a Timeout method that
 	// returns true, and the next call continues the work.
 	Cut(ctx context.Context, flows []redirect.Flow) error
-	// Clear removes everything of ours from the filter.
+	// Clear removes everything of ours from the filter, for the uninstall. A daemon that merely
+	// stops leaves the filter alone, so that clients notice nothing.
 	Clear(ctx context.Context) error
 	// Watch calls lost whenever another program may have removed the rules, until ctx ends. lost does not
 	// block. It returns at once if the filter does not report that.

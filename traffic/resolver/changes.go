@@ -88,7 +88,7 @@ type replica struct {
 
 // decode returns the state after all changes.
 func (r replica) decode() (state, error) {
-	s, err := decodeState(r.state)
+	s, err := decode[state](r.state)
 	if err != nil || len(r.changes) == 0 {
 		return s, err
 	}
@@ -127,7 +127,7 @@ func (r replica) whole() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.encode()
+	return encode(s)
 }
 
 // maxChanges bounds the messages that a standby must decode before it answers.
@@ -159,7 +159,7 @@ func (c *copied) next(n *names, listeners map[key]listenerState) (m message, err
 	now.Names.Services = n.services.known()
 	if !partial {
 		m.kind, now.Listeners = kindState, listeners
-		m.body, err = now.encode()
+		m.body, err = encode(now)
 		c.messages, c.credit = 0, len(m.body)
 	} else if d := compareStates(c.state, now, gone); d.empty() {
 		m.kind = kindAlive

@@ -70,7 +70,7 @@ func (p *pair) check(t rapid.TB) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := decodeState(body)
+	got, err := decode[state](body)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -51,10 +51,6 @@ type listenerState struct {
 	Addr   netip.AddrPort // of a gateway
 }
 
-func (s state) encode() ([]byte, error) { return encode(s) }
-
-func decodeState(body []byte) (state, error) { return decode[state](body) }
-
 // encode uses gob, because the JSON of a backend lacks what other nodes need not know.
 func encode[T state | changes](v T) ([]byte, error) {
 	var b bytes.Buffer

@@ -84,7 +84,7 @@ func (r *Resolver) inherit(ctx context.Context) error {
 	for _, c := range conns {
 		_, saved, fetchErr := fetch(c, r.offer)
 		c.Close()
-		s, decodeErr := decodeState(saved)
+		s, decodeErr := decode[state](saved)
 		if len(saved) > 0 && decodeErr == nil {
 			r.names.inherit(s.Names)
 		}

@@ -93,9 +93,9 @@ func TestInheritedNames(t *testing.T) {
 	last := traffic.New(cfg)
 	must(last.Put(ctx, web(2)))
 	last.SetRemote([]traffic.Backend{web(3)})
-	body, err := state{Names: last.Snapshot()}.encode()
+	body, err := encode(state{Names: last.Snapshot()})
 	must(err)
-	saved, err := decodeState(body)
+	saved, err := decode[state](body)
 	must(err)
 
 	n := &names{Table: traffic.New(cfg)}
