@@ -12,8 +12,6 @@ import (
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/vbatts/tar-split/tar/asm"
-	"github.com/vbatts/tar-split/tar/storage"
 )
 
 // sparseLayer returns an archive of testdata/sparse. Each has the file holes, with 1.5 MB of "x" at 1 MB
@@ -64,20 +62,12 @@ func TestSparseEntriesKeepTheDigest(t *testing.T) {
 	}
 }
 
-// Earlier releases recorded sparse entries as tar-split does, which cannot restore them.
+// Earlier releases recorded sparse entries with tar-split 0.12, whose records cannot restore them.
 func TestOldRecordOfSparseEntries(t *testing.T) {
 	s, archive := open(t, Config{}), sparseLayer(t, "gnu")
 	load(t, s, saved(t, "sparse:1", v1.Config{}, archive))
-	var record bytes.Buffer
-	zip := gzip.NewWriter(&record)
-	r, err := asm.NewInputTarStream(bytes.NewReader(archive), storage.NewJSONPacker(zip), nil) //nolint:staticcheck // the test reads all of it
-	if err == nil {
-		_, err = io.Copy(io.Discard, r)
-	}
-	if err != nil || zip.Close() != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(s.layers.path(digestOf(archive)), layerSplit), record.Bytes(), 0o600); err != nil {
+	record := content(t, "testdata", "sparse", "gnu.old-record.gz")
+	if err := os.WriteFile(filepath.Join(s.layers.path(digestOf(archive)), layerSplit), []byte(record), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := pushed(t, s, digestOf(archive)); err == nil || !strings.Contains(err.Error(), "pull or load them again") {
