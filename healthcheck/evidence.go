@@ -50,7 +50,7 @@ type Evidence struct {
 	Listening []Listener `json:"listening,omitempty"`
 	// Unhealthy reports whether that was the verdict.
 	Unhealthy bool `json:"unhealthy,omitempty"`
-	// Passes is Health.Run.Passes.
+	// Passes counts the passes in a row of a task that is still withdrawn.
 	Passes int `json:"passes,omitempty"`
 	// Readiness reports whether the probes are those of readiness.
 	Readiness bool `json:"readiness,omitempty"`

@@ -2197,7 +2197,7 @@ components:
         passes:
           type: integer
           format: int64
-          description: Passes is Health.Run.Passes.
+          description: Passes counts the passes in a row of a task that is still withdrawn.
         phase:
           $ref: '#/components/schemas/Phase'
           description: Phase is where the last probe failed. It is "" after a pass, and from an earlier release.
