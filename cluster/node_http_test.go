@@ -187,7 +187,10 @@ func TestNodeHTTPRefusals(t *testing.T) {
 		}
 		return ""
 	})
-	if _, err := request(t, manager, older.NodeID(), "/name", nil); err == nil || !strings.Contains(err.Error(), "serves no API") {
+	if resp, err := request(t, manager, older.NodeID(), "/name", nil); err == nil {
+		resp.Body.Close()
+		t.Errorf("a node without the API answers %s", resp.Status)
+	} else if !strings.Contains(err.Error(), "serves no API") {
 		t.Errorf("a node without the API: %v", err)
 	}
 	if _, err := older.NodeClient(manager.NodeID()); !errdefs.IsNotFound(err) {
