@@ -109,3 +109,11 @@ func (c *conntrack) deleteAll(ctx context.Context, f family, in scope, selects f
 	}
 	return notices, nil
 }
+
+// subnets returns those of the last Apply; the caller holds the lock.
+func (r *Redirector) subnets() []redirect.Subnet {
+	if r.written == nil {
+		return nil
+	}
+	return r.written.Subnets
+}

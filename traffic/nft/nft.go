@@ -223,14 +223,6 @@ func (r *Redirector) generation() uint32 {
 	return id
 }
 
-// subnets returns those of the last Apply; the caller holds the lock.
-func (r *Redirector) subnets() []redirect.Subnet {
-	if r.written == nil {
-		return nil
-	}
-	return r.written.Subnets
-}
-
 // removal returns the input of nft(8) that deletes the tables of all families.
 func (r *Redirector) removal() (text string) {
 	for _, f := range r.families {
