@@ -24,10 +24,10 @@ const (
 
 // Run keeps the packet filter up to date until ctx is done, and then leaves it as
 // it is. It first waits for the backends that are already running: those of this
-// node (Config.Settle) and those of others (Config.SettleRemote).
+// node (Settled) and those of others (Config.SettleRemote).
 func (t *Table) Run(ctx context.Context) error {
 	defer t.progress.stop()
-	if !loop.Wait(ctx, t.settled, max(t.cfg.Settle, 0)) && ctx.Err() != nil {
+	if !loop.Wait(ctx, t.settled, settleWait) && ctx.Err() != nil {
 		return nil
 	}
 	t.Settled()

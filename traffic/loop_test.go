@@ -204,7 +204,7 @@ func TestRestartKeepsPools(t *testing.T) {
 		tab = New(Config{Redirector: f2})
 		ctx, stop = context.WithCancel(t.Context())
 		go func() { done <- tab.Run(ctx) }()
-		time.Sleep(DefaultSettle)
+		time.Sleep(settleWait)
 		synctest.Wait()
 		if n, _ := f2.count(); n != 1 {
 			t.Errorf("%d writes a second after the start", n)

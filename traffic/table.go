@@ -52,19 +52,15 @@ type Config struct {
 	Logger     *slog.Logger          // nil: slog.Default
 	Registerer prometheus.Registerer // nil: metrics are not registered
 
-	// Settle is how long Run waits for a call of Settled before it first writes the
-	// packet filter. Until then the rules of the previous daemon remain: without its
-	// containers, which are still being found, the pools would be empty. 0 means
-	// DefaultSettle.
-	Settle time.Duration
-	// SettleRemote is how much longer Run waits for the first call of SetRemote, so
+	// SettleRemote is how long Run waits, after Settled, for the first call of SetRemote, so
 	// that the pools do not lose their endpoints on other nodes either. The wait
 	// ends after 2 s if a backend of this node is withdrawn. 0 means no wait.
 	SettleRemote time.Duration
 }
 
-// DefaultSettle is the default of Config.Settle.
-const DefaultSettle = time.Second
+// settleWait is how long Run waits for a call of Settled before it first writes the packet filter. Until then the
+// rules of the previous daemon remain: without its containers, which are still being found, the pools would be empty.
+const settleWait = time.Second
 
 // savedRoutesWait is the part of Config.SettleRemote that no withdrawal cuts short. Without a manager,
 // the cluster supplies its saved routes after a second.
@@ -106,7 +102,6 @@ type Table struct {
 // New returns an empty Table. It accepts changes at once; Run brings them to the
 // packet filter.
 func New(cfg Config) *Table {
-	cfg.Settle = cmp.Or(cfg.Settle, DefaultSettle)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.Default())
 	if cfg.Redirector == nil {
 		cfg.Redirector = NoRedirector{}

@@ -43,7 +43,7 @@ func TestGateways(t *testing.T) {
 		other, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(netip.AddrPortFrom(last, bound)))
 		nettest.Must(t, err)
 		r := New(t.Context(), Config{
-			Table: traffic.New(traffic.Config{}), Networks: networks, Shims: noShims{}, NoHostRules: noRules, Logger: slog.New(slog.DiscardHandler),
+			Table: traffic.New(traffic.Config{}), Services: new(Services), Networks: networks, Shims: noShims{}, NoHostRules: noRules, Logger: slog.New(slog.DiscardHandler),
 		})
 		if err := r.UpdateGateways(t.Context()); err == nil {
 			t.Errorf("port %d is in use, but there is no error", bound)

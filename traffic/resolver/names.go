@@ -65,11 +65,7 @@ type version struct {
 }
 
 func (n *names) version() version {
-	v := version{table: n.Generation(), complete: n.NamesComplete()}
-	if n.services != nil {
-		v.services = n.services.changes.Load()
-	}
-	return v
+	return version{table: n.Generation(), services: n.services.changes.Load(), complete: n.NamesComplete()}
 }
 
 // maxServices bounds what Services keeps of services that have been removed since.
@@ -105,18 +101,12 @@ func (s *Services) Named(name string) []traffic.Backend {
 }
 
 func (s *Services) known() map[string][]traffic.Backend {
-	if s == nil {
-		return nil
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.found)
 }
 
 func (s *Services) inherit(found map[string][]traffic.Backend) {
-	if s == nil {
-		return
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.found = maps.Clone(found)

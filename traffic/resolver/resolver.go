@@ -50,7 +50,7 @@ type Shims interface {
 // Config of a Resolver.
 type Config struct {
 	Table    *traffic.Table
-	Services *Services // optional
+	Services *Services
 	Networks Networks
 	Shims    Shims
 	// Self is the command line of JailMain, without arguments.

@@ -98,7 +98,7 @@ func TestInheritedNames(t *testing.T) {
 	saved, err := decode[state](body)
 	must(err)
 
-	n := &names{Table: traffic.New(cfg)}
+	n := &names{Table: traffic.New(cfg), services: new(Services)}
 	n.inherit(saved.Names)
 	expect := func(want string) {
 		t.Helper()
