@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"satld/healthcheck/taskhealth"
+	"satld/internal/host/dnssockets"
 	"satld/internal/host/sockets"
 	"satld/jail"
-	"satld/traffic/resolver"
 )
 
 // vitalsTimeout limits a reading that delays a probe's result.
@@ -75,7 +75,7 @@ func (s *sampler) servers(ctx context.Context, udp bool) ([]sockets.Server, erro
 	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
 	all, err := s.networks.Servers(ctx, s.id, udp)
-	return slices.DeleteFunc(all, func(s sockets.Server) bool { return s.Addr.Addr() == resolver.Addr }), err
+	return slices.DeleteFunc(all, func(s sockets.Server) bool { return s.Addr.Addr() == dnssockets.Addr }), err
 }
 
 func (s *sampler) ports() ([]uint16, error) {

@@ -85,7 +85,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		return exitStatus(shim.Main(ctx, args[1:], new(resolver.Standby), new(forward.Guest)), stderr)
 	case dnssockets.JailCommand: // started by the daemon, not by users
 		protect()
-		return exitStatus(resolver.JailMain(args[1:]), stderr)
+		return exitStatus(dnssockets.JailMain(args[1:]), stderr)
 	case wireGuardCommand: // started by the daemon, not by users
 		protect()
 		debug.FreeOSMemory() // what only the start needed

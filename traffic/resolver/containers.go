@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"satld/internal/host/dnssockets"
 	"satld/internal/host/jailhelper"
 	"satld/internal/util/loop"
 	"satld/network"
@@ -38,7 +39,7 @@ type Container struct {
 // container have the same ID.
 func containerKey(id string) string { return containerPrefix + id + " " }
 
-// Open serves DNS at Addr in a container. After an error, Run retries until Close is called.
+// Open serves DNS at dnssockets.Addr in a container. After an error, Run retries until Close is called.
 func (r *Resolver) Open(ctx context.Context, c Container) error {
 	err := r.add(ctx, key(fmt.Sprint(containerKey(c.ID), c.Pid)), &listener{
 		open: func(ctx context.Context) (sockets, error) {
@@ -52,7 +53,7 @@ func (r *Resolver) Open(ctx context.Context, c Container) error {
 		client: func() dns.Client { return clientOf(c, r.cfg.Networks) },
 	})
 	if err != nil {
-		return fmt.Errorf("serve DNS at %s: %w", Addr, err)
+		return fmt.Errorf("serve DNS at %s: %w", dnssockets.Addr, err)
 	}
 	return nil
 }
@@ -113,7 +114,7 @@ func clientOf(c Container, networks Networks) dns.Client {
 	first, _ := networks.Get(at[0].NetworkID) // internal networks come last
 	out := dns.Client{Asker: at[0].Addr.Addr(), Internal: first.Internal}
 	isOurs := func(server netip.Addr) bool {
-		return server == Addr || slices.ContainsFunc(at, func(a network.Attachment) bool { return a.Gateway == server && !a.LAN })
+		return server == dnssockets.Addr || slices.ContainsFunc(at, func(a network.Attachment) bool { return a.Gateway == server && !a.LAN })
 	}
 	if len(c.Upstreams) == 0 || isOurs(c.Upstreams[0]) {
 		return out

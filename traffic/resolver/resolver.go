@@ -2,7 +2,7 @@
 
 // Package resolver gives containers their DNS, and keeps it working while no daemon runs.
 //
-// Each container has sockets at Addr in its own network stack, and each network has sockets at
+// Each container has sockets at dnssockets.Addr in its own network stack, and each network has sockets at
 // its gateway. The daemon's Resolver answers on them from the traffic.Table. A Standby in the
 // shim holds the same sockets and a copy of the names, and answers while the daemon is gone or
 // hangs. The next daemon gets the sockets from it, so that they are never closed.
@@ -23,15 +23,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"satld/internal/host/dnssockets"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/traffic"
 	"satld/traffic/dns"
 )
-
-// Addr is the address of the DNS server in each container, as in Docker.
-var Addr = dnssockets.Addr
 
 const (
 	// The waits before sockets are opened again. Those of a jail cost a process.
@@ -53,7 +49,7 @@ type Config struct {
 	Services *Services
 	Networks Networks
 	Shims    Shims
-	// Self is the command line of JailMain, without arguments.
+	// Self is the command line of dnssockets.JailMain, without arguments.
 	Self []string
 	// NoHostRules forbids rules in the host's packet filter. Gateways then occupy port 53.
 	NoHostRules bool

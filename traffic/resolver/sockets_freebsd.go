@@ -25,7 +25,7 @@ func canDivert() bool { return false }
 
 func divertGateways([]netip.Addr) (sockets, error) { return nil, errors.ErrUnsupported }
 
-// openInside opens sockets in a jail, with a process that runs JailMain. That needs a child jail,
+// openInside opens sockets in a jail, with a process that runs dnssockets.JailMain. That needs a child jail,
 // which the container may create for just this time.
 func openInside(ctx context.Context, c Container, self []string) (s sockets, err error) {
 	jid, err := bsdsys.AllowChildren(c.ID, 1)

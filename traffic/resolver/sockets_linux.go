@@ -25,9 +25,6 @@ import (
 // dialsInside is whether a container's own upstreams are asked from its network stack.
 const dialsInside = true
 
-// JailMain exists on FreeBSD only.
-func JailMain([]string) error { return errors.New("this system has no jails") }
-
 // openInside opens sockets in a container's network namespace.
 func openInside(_ context.Context, c Container, _ []string) (sockets, error) {
 	path := c.NetNS
@@ -45,17 +42,17 @@ func openInside(_ context.Context, c Container, _ []string) (sockets, error) {
 	}
 	defer leave()
 	var s sockets
-	s, err = dnssockets.Listen(netip.AddrPortFrom(Addr, divertedPort))
+	s, err = dnssockets.Listen(netip.AddrPortFrom(dnssockets.Addr, divertedPort))
 	if err != nil {
 		return nil, err
 	}
-	rules, err := divert(tableName, nfbatch.Owned, []netip.Addr{Addr})
+	rules, err := divert(tableName, nfbatch.Owned, []netip.Addr{dnssockets.Addr})
 	if err != nil { // before Linux 5.13
-		rules, err = divert(tableName, 0, []netip.Addr{Addr})
+		rules, err = divert(tableName, 0, []netip.Addr{dnssockets.Addr})
 	}
 	if err != nil { // without nftables
 		s.close()
-		return dnssockets.Listen(netip.AddrPortFrom(Addr, port))
+		return dnssockets.Listen(netip.AddrPortFrom(dnssockets.Addr, port))
 	}
 	return append(s, rules...), nil
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"satld/executor/internal/record"
+	"satld/internal/host/dnssockets"
 	"satld/internal/host/resolvconf"
 	"satld/network"
 	"satld/traffic/resolver"
@@ -117,7 +118,7 @@ func (d DNS) nameservers(r record.Record, at []network.Attachment) []string {
 	case !d.asksNode(r, at):
 		return nameserverLines(r.HostConfig.DNS...)
 	case d.Serves(r):
-		return nameserverLines(resolver.Addr.String())
+		return nameserverLines(dnssockets.Addr.String())
 	case len(at) > 0: // one is enough: it answers for all networks of the container
 		return nameserverLines(cmp.Or(network.NodeAddr(at), at[0].Gateway).String())
 	}

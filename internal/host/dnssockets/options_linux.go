@@ -3,6 +3,7 @@
 package dnssockets
 
 import (
+	"errors"
 	"net/netip"
 
 	"golang.org/x/sys/unix"
@@ -15,3 +16,6 @@ func setOptions(fd, kind int, _ netip.Addr) error {
 	}
 	return err
 }
+
+// JailMain exists on FreeBSD only.
+func JailMain([]string) error { return errors.New("this system has no jails") }
