@@ -33,6 +33,7 @@ import (
 
 	"satld/build/layers"
 	"satld/image"
+	"satld/internal/model/credentials"
 	"satld/internal/model/events"
 )
 
@@ -62,7 +63,7 @@ func (w *worker) find(ctx context.Context, id *containerimage.ImageIdentifier, s
 	done := progress.OneOff(ctx, "pulling "+name)
 	parts, _, _ := progress.NewFromContext(ctx)
 	defer parts.Close()
-	img, err := w.images.Pull(ctx, name, platform, credentials(ctx, named, sessions, g), layerProgress(parts))
+	img, err := w.images.Pull(ctx, name, platform, clientLogin(ctx, named, sessions, g), layerProgress(parts))
 	if err == nil {
 		w.events.Publish(events.Image(dockerevents.ActionPull, reference.FamiliarString(named), reference.FamiliarName(named), img.Config.Config.Labels))
 	}
@@ -95,16 +96,16 @@ func registryHost(named reference.Named) string {
 	return "registry-1.docker.io"
 }
 
-// credentials returns those that a client has for the registry of an image.
-func credentials(ctx context.Context, named reference.Named, sessions *session.Manager, g session.Group) image.Auth {
+// clientLogin returns the credentials that a client has for the registry of an image.
+func clientLogin(ctx context.Context, named reference.Named, sessions *session.Manager, g session.Group) credentials.Registry {
 	_, user, secret, err := auth.CredentialsFunc(ctx, sessions, g)(registryHost(named))
 	switch {
 	case err != nil: // the registry may not need any
-		return image.Auth{}
+		return credentials.Registry{}
 	case user == "":
-		return image.Auth{IdentityToken: secret}
+		return credentials.Registry{IdentityToken: secret}
 	}
-	return image.Auth{Username: user, Password: secret}
+	return credentials.Registry{Username: user, Password: secret}
 }
 
 // resolveImage returns the config of a base image.

@@ -15,6 +15,7 @@ import (
 	"satld/build/steps"
 	"satld/image"
 	"satld/internal/host/registries"
+	"satld/internal/model/credentials"
 	"satld/internal/model/events"
 	"satld/jail"
 	"satld/network"
@@ -25,11 +26,11 @@ type Images interface {
 	BuildRoots() *image.BuildRoots
 	Get(ref string) (image.Image, error)
 	RawConfig(ref string) ([]byte, error)
-	Pull(ctx context.Context, ref, platform string, auth image.Auth, progress image.Progress) (image.Image, error)
+	Pull(ctx context.Context, ref, platform string, auth credentials.Registry, progress image.Progress) (image.Image, error)
 	AddBuilt(config []byte, names []string) (image.Image, error)
 	ClampTimes(ctx context.Context, diffID string, latest time.Time) (clamped string, release func(), err error)
 	// Digest looks an image up without pulling it.
-	Digest(ctx context.Context, ref string, auth image.Auth) (v1.Descriptor, []v1.Platform, error)
+	Digest(ctx context.Context, ref string, auth credentials.Registry) (v1.Descriptor, []v1.Platform, error)
 }
 
 // Networks connects steps: network.Manager.

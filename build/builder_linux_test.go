@@ -26,6 +26,7 @@ import (
 	"satld/image"
 	"satld/internal/host/mounttable"
 	"satld/internal/host/registries"
+	"satld/internal/model/credentials"
 	"satld/internal/model/events"
 	"satld/network"
 	"satld/test/testutil"
@@ -97,17 +98,17 @@ func TestPrivateBaseImage(t *testing.T) {
 
 	images, b := openBuilder(t, t.TempDir(), Config{Networks: noNetworks{}})
 	defer closeBuilder(t, images, b)
-	build := func(auth func(string) image.Auth) (string, error) {
+	build := func(auth func(string) credentials.Registry) (string, error) {
 		return b.Build(t.Context(), contextOf(t, "FROM "+ref.Name()+"\nCOPY file /\n"), request.Options{Tags: []string{"made:1"}, Auth: auth}, io.Discard)
 	}
 	if _, err := build(nil); err == nil || !strings.Contains(err.Error(), "unauthorized") && !strings.Contains(err.Error(), "authentication") {
 		t.Errorf("without credentials: %v", err)
 	}
-	id, err := build(func(of string) image.Auth {
+	id, err := build(func(of string) credentials.Registry {
 		if of != host {
 			t.Errorf("asked for credentials of %s", of)
 		}
-		return image.Auth{Username: "me", Password: "secret"}
+		return credentials.Registry{Username: "me", Password: "secret"}
 	})
 	if err != nil {
 		t.Fatal(err)

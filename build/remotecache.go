@@ -20,8 +20,8 @@ import (
 	ocispecs "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"satld/build/layers"
-	"satld/image"
 	"satld/internal/host/registries"
+	"satld/internal/model/credentials"
 )
 
 // cacheImporters returns the sources for --cache-from.
@@ -73,7 +73,7 @@ func (w *worker) stack(ctx context.Context, ref cache.ImmutableRef) ([]string, e
 // cacheHosts connects to the registries of caches with the settings for pulls.
 func cacheHosts(ctx context.Context, client *registries.Client) docker.RegistryHosts {
 	return func(host string) ([]docker.RegistryHost, error) {
-		t := client.Transport(host, image.Auth{})
+		t := client.Transport(host, credentials.Registry{})
 		if client.Insecure(ctx, host) {
 			t = docker.NewHTTPFallback(t)
 		}

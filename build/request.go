@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc"
 
 	"satld/build/request"
-	"satld/image"
+	"satld/internal/model/credentials"
 )
 
 // skipHistory keeps the builds of clients without buildx out of BuildKit's history. Only buildx can show that, and
@@ -67,7 +67,7 @@ func (b *Builder) findCacheSource(ctx context.Context, o request.Options) (missi
 		}
 		named, err := reference.ParseNormalizedNamed(ref)
 		if err == nil {
-			var login image.Auth
+			var login credentials.Registry
 			if o.Auth != nil {
 				login = o.Auth(registryHost(named))
 			}
@@ -124,7 +124,7 @@ func withExitCode(err error) error {
 // credentialServer answers for a client that sent its credentials with the request.
 type credentialServer struct {
 	auth.UnimplementedAuthServer
-	of func(host string) image.Auth
+	of func(host string) credentials.Registry
 }
 
 // Register implements session.Attachable.

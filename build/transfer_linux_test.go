@@ -13,6 +13,7 @@ import (
 
 	"satld/build/request"
 	"satld/image"
+	"satld/internal/model/credentials"
 )
 
 // An image with its build's cache records saves the steps on another node.
@@ -36,7 +37,7 @@ func TestCacheInImage(t *testing.T) {
 		return id
 	}
 	build(request.Options{Tags: []string{ref}, Args: map[string]*string{"BUILDKIT_INLINE_CACHE": &yes}}, func(images *image.Store) {
-		if _, err := images.Push(t.Context(), ref, image.Auth{}, nil); err != nil {
+		if _, err := images.Push(t.Context(), ref, credentials.Registry{}, nil); err != nil {
 			t.Fatal(err)
 		}
 	})

@@ -12,6 +12,7 @@ import (
 
 	"satld/image"
 	"satld/internal/host/fstree"
+	"satld/internal/model/credentials"
 )
 
 type fakeImages struct {
@@ -44,7 +45,7 @@ func (f *fakeImages) Get(ref string) (image.Image, error) {
 		Healthcheck: probe,
 	}}}, nil
 }
-func (*fakeImages) Pull(context.Context, string, string, image.Auth, image.Progress) (image.Image, error) {
+func (*fakeImages) Pull(context.Context, string, string, credentials.Registry, image.Progress) (image.Image, error) {
 	return image.Image{}, cerrdefs.ErrNotFound.WithMessage("No such image: missing:1")
 }
 func (f *fakeImages) Mount(context.Context, string, string) (string, error) {

@@ -24,6 +24,7 @@ import (
 
 	"satld/image"
 	"satld/internal/model/condition"
+	"satld/internal/model/credentials"
 	"satld/internal/model/reason"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
@@ -50,7 +51,7 @@ func (s *storedImages) Get(ref string) (image.Image, error) {
 	return image.Image{ID: ref, RepoDigests: s.digests}, nil
 }
 
-func (s *storedImages) Pull(_ context.Context, ref, _ string, _ image.Auth, _ image.Progress) (image.Image, error) {
+func (s *storedImages) Pull(_ context.Context, ref, _ string, _ credentials.Registry, _ image.Progress) (image.Image, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pulls++
@@ -165,7 +166,7 @@ type slowRegistry struct {
 
 func (s *slowRegistry) Get(string) (image.Image, error) { return s.local, nil }
 
-func (s *slowRegistry) Pull(ctx context.Context, _, _ string, _ image.Auth, progress image.Progress) (image.Image, error) {
+func (s *slowRegistry) Pull(ctx context.Context, _, _ string, _ credentials.Registry, progress image.Progress) (image.Image, error) {
 	s.pulls.Add(1)
 	if loop.Sleep(ctx, s.answer) {
 		progress("Pulling", "", 0, 0)
@@ -273,7 +274,7 @@ func (*outage) Get(ref string) (image.Image, error) {
 	return image.Image{}, fault.NotFound("no %s", ref)
 }
 
-func (o *outage) Pull(context.Context, string, string, image.Auth, image.Progress) (image.Image, error) {
+func (o *outage) Pull(context.Context, string, string, credentials.Registry, image.Progress) (image.Image, error) {
 	if left := o.failures.Add(-1); left >= 0 {
 		return image.Image{}, &net.OpError{Op: "dial", Net: "tcp", Err: &net.DNSError{Name: "hub", Server: fmt.Sprint(left), Err: "server misbehaving", IsTemporary: true}}
 	}

@@ -13,6 +13,7 @@ import (
 	"satld/internal/host/oom"
 	"satld/internal/host/sockets"
 	"satld/internal/model/condition"
+	"satld/internal/model/credentials"
 	"satld/jail"
 	"satld/network"
 	"satld/traffic"
@@ -63,7 +64,7 @@ type Traffic interface {
 // implements it.
 type Images interface {
 	Get(ref string) (image.Image, error)
-	Pull(ctx context.Context, ref, platform string, auth image.Auth, progress image.Progress) (image.Image, error)
+	Pull(ctx context.Context, ref, platform string, auth credentials.Registry, progress image.Progress) (image.Image, error)
 	// Layers returns the files of an image.
 	Layers(ref string) (fstree.Stack, error)
 	// Mount returns the path of a container's root, which it creates if necessary.

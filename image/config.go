@@ -4,11 +4,10 @@ package image
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"encoding/hex"
 	"slices"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/opencontainers/go-digest"
 
 	"satld/internal/util/fault"
 )
@@ -27,9 +26,9 @@ const maxConfig = 8 << 20
 // parseConfig parses an image's config. id is its expected digest, or "" for
 // any. Errors are ErrInvalidArgument.
 func parseConfig(raw []byte, id string) (config, error) {
-	digest := digestOf(raw)
-	if id != "" && id != digest {
-		return config{}, fault.Invalid("invalid image config: its digest is %s, expected %s", digest, id)
+	got := digestOf(raw)
+	if id != "" && id != got {
+		return config{}, fault.Invalid("invalid image config: its digest is %s, expected %s", got, id)
 	}
 	parsed, err := v1.ParseConfigFile(bytes.NewReader(raw))
 	if err != nil {
@@ -41,7 +40,7 @@ func parseConfig(raw []byte, id string) (config, error) {
 		}
 	}
 	parsed.History = historyOf(parsed)
-	return config{id: digest, raw: raw, parsed: *parsed}, nil
+	return config{id: got, raw: raw, parsed: *parsed}, nil
 }
 
 // layerIDs returns the diff IDs of the image's layers, lowest first.
@@ -53,10 +52,7 @@ func (c config) layerIDs() []string {
 	return ids
 }
 
-func digestOf(data []byte) string {
-	sum := sha256.Sum256(data)
-	return "sha256:" + hex.EncodeToString(sum[:])
-}
+func digestOf(data []byte) string { return digest.FromBytes(data).String() }
 
 // namedImage is an image with the names to add to the catalog, or to save it
 // under. They are in full form.

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/host/mounttable"
+	"satld/internal/host/zfs"
 	"satld/test/testutil"
 )
 
@@ -162,7 +163,7 @@ func TestCrashAnywhere(t *testing.T) {
 	t.Run("zfs", func(t *testing.T) {
 		p := newPool(t)
 		crashAnywhere(t, p.config(), p.dir)
-		if left := append(p.datasets(layersSet), p.datasets(containersSet)...); len(left) > 0 {
+		if left := append(p.datasets(layersSet), p.datasets(zfs.Containers)...); len(left) > 0 {
 			t.Errorf("datasets are left: %v", left)
 		}
 	})

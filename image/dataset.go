@@ -18,21 +18,18 @@ import (
 //	containers/<container ID>      a container's root, a clone of such a snapshot
 const (
 	layersSet     = "layers"
-	containersSet = zfs.Containers
 	finalSnapshot = "final"
 )
-
-type dataset = zfs.Dataset
 
 // datasets are the layers and containers below a root dataset.
 type datasets struct{ zfs.Datasets }
 
 func newDatasets(root, state string, run command.Runner) datasets {
-	return datasets{zfs.Datasets{Root: root, Parts: []string{layersSet, containersSet}, State: state, Run: run}}
+	return datasets{zfs.Datasets{Root: root, Parts: []string{layersSet, zfs.Containers}, State: state, Run: run}}
 }
 
 func (d datasets) layer(chain string) string  { return d.Root + "/" + layersSet + "/" + chain }
-func (d datasets) container(id string) string { return d.Root + "/" + containersSet + "/" + id }
+func (d datasets) container(id string) string { return d.Root + "/" + zfs.Containers + "/" + id }
 
 // create creates a dataset with the given mount point, as a clone of origin
 // unless that is empty. It does not mount it.

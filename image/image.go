@@ -6,8 +6,6 @@ import (
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-
-	"satld/internal/model/credentials"
 )
 
 // Image is a stored image.
@@ -23,9 +21,6 @@ type Image struct {
 	LayerSizes  []int64   // bytes of each layer, lowest first
 	Config      v1.ConfigFile
 }
-
-// Auth holds credentials for a registry.
-type Auth = credentials.Registry
 
 // Progress receives the progress of a pull or load, in the terms of Docker's
 // JSON stream ("Downloading", id, current, total). It may be nil.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/containerd/errdefs"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"satld/internal/model/credentials"
 )
 
 func TestUserTagged(t *testing.T) {
@@ -27,9 +29,9 @@ func TestUserTagged(t *testing.T) {
 	}
 	check("load", nil, false)
 	check("tag", s.Tag(id, repo+":2"), true)
-	_, err := s.Push(t.Context(), repo+":1", Auth{}, nil)
+	_, err := s.Push(t.Context(), repo+":1", credentials.Registry{}, nil)
 	check("push of another tag", err, true)
-	_, err = s.Push(t.Context(), repo+":2", Auth{}, nil)
+	_, err = s.Push(t.Context(), repo+":2", credentials.Registry{}, nil)
 	check("push", err, false)
 	check("second tag", s.Tag(id, repo+":before-upgrade"), true)
 	_, _, err = s.Remove(t.Context(), repo+":before-upgrade", false)

@@ -17,6 +17,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"satld/internal/model/credentials"
 )
 
 func TestChooseVariant(t *testing.T) {
@@ -76,10 +78,10 @@ func TestNestedLists(t *testing.T) {
 		"inherited": withEntry(others, withEntry(empty.Index, img, nil), &here),
 	} {
 		s, ref := open(t, Config{}), reg.pushList(t, "web:"+tag, list)
-		if _, got, err := s.Digest(t.Context(), ref, Auth{}); err != nil || !reflect.DeepEqual(got, []v1.Platform{foreign, here}) {
+		if _, got, err := s.Digest(t.Context(), ref, credentials.Registry{}); err != nil || !reflect.DeepEqual(got, []v1.Platform{foreign, here}) {
 			t.Errorf("%s: platforms %v, %v", tag, got, err)
 		}
-		got, err := s.Pull(t.Context(), ref, "", Auth{}, nil)
+		got, err := s.Pull(t.Context(), ref, "", credentials.Registry{}, nil)
 		if err != nil || got.ID != id.String() {
 			t.Fatalf("%s: pulled %s, %v, want %s", tag, got.ID, err, id)
 		}
@@ -88,14 +90,14 @@ func TestNestedLists(t *testing.T) {
 		}
 	}
 	s := open(t, Config{})
-	_, err := s.Pull(t.Context(), reg.pushList(t, "web:foreign", withEntry(empty.Index, others, nil)), "", Auth{}, nil)
+	_, err := s.Pull(t.Context(), reg.pushList(t, "web:foreign", withEntry(empty.Index, others, nil)), "", credentials.Registry{}, nil)
 	if !errdefs.IsNotFound(err) || !strings.HasSuffix(err.Error(), "it is for linux/s390x") {
 		t.Errorf("without this platform: %v", err)
 	}
 	for range maxNestedLists + 1 {
 		mine = withEntry(empty.Index, mine, nil)
 	}
-	if _, err := s.Pull(t.Context(), reg.pushList(t, "web:endless", mine), "", Auth{}, nil); !errdefs.IsInvalidArgument(err) {
+	if _, err := s.Pull(t.Context(), reg.pushList(t, "web:endless", mine), "", credentials.Registry{}, nil); !errdefs.IsInvalidArgument(err) {
 		t.Errorf("with too many lists: %v", err)
 	}
 }
@@ -118,7 +120,7 @@ func TestLookUpOfKnownDigest(t *testing.T) {
 	lookUp := func(s *Store, ref string, fetches int32) v1.Hash {
 		t.Helper()
 		fetched.Store(0)
-		desc, got, err := s.Digest(t.Context(), ref, Auth{})
+		desc, got, err := s.Digest(t.Context(), ref, credentials.Registry{})
 		if err != nil || !reflect.DeepEqual(got, []v1.Platform{here}) || desc.Size == 0 || fetched.Load() != fetches {
 			t.Errorf("%s: %+v for %v, %v, with %d manifests fetched, want %d", ref, desc, got, err, fetched.Load(), fetches)
 		}
@@ -126,7 +128,7 @@ func TestLookUpOfKnownDigest(t *testing.T) {
 	}
 	manager, puller := open(t, Config{}), open(t, Config{})
 	for _, ref := range []string{reg.push(t, "single:1", img), reg.pushList(t, "list:1", withEntry(empty.Index, img, &here))} {
-		if _, err := puller.Pull(t.Context(), ref, "", Auth{}, nil); err != nil {
+		if _, err := puller.Pull(t.Context(), ref, "", credentials.Registry{}, nil); err != nil {
 			t.Fatal(err)
 		}
 		if first := lookUp(manager, ref, 1); lookUp(manager, ref, 0) != first || lookUp(puller, ref, 0) != first {

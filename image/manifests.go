@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/opencontainers/go-digest"
 
 	"satld/internal/host/atomicfile"
 	"satld/internal/util/fault"
@@ -32,7 +31,7 @@ func (m Manifests) Verify(registryDigest, id string) error {
 		Manifests []v1.Descriptor
 	}
 	for _, raw := range m {
-		if !slices.Contains(allowed, digest.FromBytes(raw).String()) {
+		if !slices.Contains(allowed, digestOf(raw)) {
 			return fault.Invalid("a manifest does not belong to %s", registryDigest)
 		}
 		manifest.Config, manifest.Manifests, allowed = v1.Descriptor{}, nil, nil

@@ -13,6 +13,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+
+	"satld/internal/model/credentials"
 )
 
 // The manifests of a pulled or pushed image prove its digest to another store, and are deleted with the image.
@@ -21,7 +23,7 @@ func TestManifests(t *testing.T) {
 	for kind, get := range map[string]func(s *Store, ref string) error{
 		"pulled": func(s *Store, ref string) error {
 			reg.push(t, "pulled:1", imageOf(t, here, baseLayer(t)))
-			_, err := s.Pull(t.Context(), ref, "", Auth{}, nil)
+			_, err := s.Pull(t.Context(), ref, "", credentials.Registry{}, nil)
 			return err
 		},
 		"listed": func(s *Store, ref string) error {
@@ -30,13 +32,13 @@ func TestManifests(t *testing.T) {
 				err = remote.WriteIndex(tag, mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: imageOf(t, here, baseLayer(t)), Descriptor: v1.Descriptor{Platform: &here}}))
 			}
 			if err == nil {
-				_, err = s.Pull(t.Context(), ref, "", Auth{}, nil)
+				_, err = s.Pull(t.Context(), ref, "", credentials.Registry{}, nil)
 			}
 			return err
 		},
 		"pushed": func(s *Store, ref string) error {
 			load(t, s, saved(t, ref, v1.Config{}, baseLayer(t)))
-			_, err := s.Push(t.Context(), ref, Auth{}, nil)
+			_, err := s.Push(t.Context(), ref, credentials.Registry{}, nil)
 			return err
 		},
 	} {

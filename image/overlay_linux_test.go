@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/internal/host/mounttable"
+	"satld/internal/model/credentials"
 	"satld/internal/model/diskspace"
 )
 
@@ -268,7 +269,7 @@ func TestFullDisk(t *testing.T) {
 	_, err = s.Load(t.Context(), bytes.NewReader(saved(t, "half:1", v1.Config{}, half)), nil, nil)
 	full("load whose layer does not fit beside the archive", err)
 	reg := newRegistry(t)
-	_, err = s.Pull(t.Context(), reg.push(t, "big:1", imageOf(t, here, big)), "", Auth{}, nil)
+	_, err = s.Pull(t.Context(), reg.push(t, "big:1", imageOf(t, here, big)), "", credentials.Registry{}, nil)
 	full("pull", err)
 	if errdefs.IsUnavailable(err) {
 		t.Errorf("a full disk is reported as an unavailable registry: %v", err)

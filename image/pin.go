@@ -14,6 +14,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"satld/internal/host/registries"
+	"satld/internal/model/credentials"
 )
 
 // Pin returns ref with the ID of its image as the digest, if the image was built, loaded or imported and
@@ -63,7 +64,7 @@ const TagTimeout = 5 * time.Second
 
 // Digest asks the registry for the digest and platforms of ref. If the registry does not have the image,
 // or does not answer, but Pin knows ref, they are those of the image's config, whose digest is the ID.
-func (s *Store) Digest(ctx context.Context, ref string, auth Auth) (v1.Descriptor, []v1.Platform, error) {
+func (s *Store) Digest(ctx context.Context, ref string, auth credentials.Registry) (v1.Descriptor, []v1.Platform, error) {
 	named, err := parseName(ref)
 	if err != nil {
 		return v1.Descriptor{}, nil, err

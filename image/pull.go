@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"satld/internal/host/registries"
+	"satld/internal/model/credentials"
 	"satld/internal/model/reason"
 	"satld/internal/util/fault"
 )
@@ -27,7 +28,7 @@ const pullParallel = 3
 // Pull fetches ref from its registry, unpacks it once and tags it. platform selects the image of
 // a multi-platform one; with "" it is the best one for this node. A failed pull leaves nothing
 // behind.
-func (s *Store) Pull(ctx context.Context, ref, platform string, auth Auth, progress Progress) (Image, error) {
+func (s *Store) Pull(ctx context.Context, ref, platform string, auth credentials.Registry, progress Progress) (Image, error) {
 	named, err := parseName(ref)
 	if err != nil {
 		return Image{}, err

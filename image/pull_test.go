@@ -27,6 +27,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"satld/internal/host/registries"
+	"satld/internal/model/credentials"
 )
 
 // progressLog records the calls of a Progress.
@@ -54,7 +55,7 @@ func TestPull(t *testing.T) {
 	blob, _ := blobs[0].Digest()
 
 	var h progressLog
-	got, err := s.Pull(t.Context(), ref, "", Auth{}, h.tell)
+	got, err := s.Pull(t.Context(), ref, "", credentials.Registry{}, h.tell)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +68,7 @@ func TestPull(t *testing.T) {
 	checkRoot(t, mount(t, s, got.ID, "c"))
 
 	h = progressLog{}
-	if _, err := s.Pull(t.Context(), ref, "", Auth{}, h.tell); err != nil {
+	if _, err := s.Pull(t.Context(), ref, "", credentials.Registry{}, h.tell); err != nil {
 		t.Fatal(err)
 	}
 	h.has(t, "Digest: "+digest.String(), "Status: Image is up to date for "+ref)
@@ -76,7 +77,7 @@ func TestPull(t *testing.T) {
 	}
 	h = progressLog{}
 	second := reg.push(t, "team/web:same", img)
-	if _, err := s.Pull(t.Context(), second, "", Auth{}, h.tell); err != nil {
+	if _, err := s.Pull(t.Context(), second, "", credentials.Registry{}, h.tell); err != nil {
 		t.Fatal(err)
 	}
 	h.has(t, short+": Already exists")
@@ -91,14 +92,14 @@ func TestPull(t *testing.T) {
 			t.Errorf("Get(%s): %v %v", by, found.ID, err)
 		}
 	}
-	desc, platforms, err := s.Digest(t.Context(), ref, Auth{})
+	desc, platforms, err := s.Digest(t.Context(), ref, credentials.Registry{})
 	if err != nil || desc.Digest != digest || len(platforms) != 1 || platforms[0].Architecture != runtime.GOARCH {
 		t.Errorf("Digest: %v %v %v", desc.Digest, platforms, err)
 	}
 
 	// The tag moves to another image: the old one stays without it.
 	newer := reg.push(t, "team/web:1", imageOf(t, here, topLayer(t)))
-	moved, err := s.Pull(t.Context(), newer, "", Auth{}, nil)
+	moved, err := s.Pull(t.Context(), newer, "", credentials.Registry{}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +115,7 @@ func TestPullByDigest(t *testing.T) {
 	img := imageOf(t, here, baseLayer(t))
 	ref := reg.push(t, "web:1", img)
 	digest, _ := img.Digest()
-	got, err := s.Pull(t.Context(), ref+"@"+digest.String(), "", Auth{}, nil)
+	got, err := s.Pull(t.Context(), ref+"@"+digest.String(), "", credentials.Registry{}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,7 +155,7 @@ func TestPullPlatform(t *testing.T) {
 		return ref.Name(), digest
 	}
 	ref, digest := push("both", map[string]v1.Image{runtime.GOARCH: mine, "s390x": other})
-	got, err := s.Pull(t.Context(), ref, "", Auth{}, nil)
+	got, err := s.Pull(t.Context(), ref, "", credentials.Registry{}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,25 +163,25 @@ func TestPullPlatform(t *testing.T) {
 	if got.ID != want.String() || !strings.HasSuffix(got.RepoDigests[0], digest.String()) {
 		t.Errorf("pulled %s %v, want %s of list %s", got.ID, got.RepoDigests, want, digest)
 	}
-	if desc, platforms, err := s.Digest(t.Context(), ref, Auth{}); err != nil || desc.Digest != digest || len(platforms) != 2 {
+	if desc, platforms, err := s.Digest(t.Context(), ref, credentials.Registry{}); err != nil || desc.Digest != digest || len(platforms) != 2 {
 		t.Errorf("Digest: %v %v %v", desc.Digest, platforms, err)
 	}
 	ref, _ = push("other", map[string]v1.Image{"s390x": other})
-	if _, err := s.Pull(t.Context(), ref, "", Auth{}, nil); !errdefs.IsNotFound(err) || !strings.Contains(err.Error(), "no matching manifest for "+describe(Platforms())) {
+	if _, err := s.Pull(t.Context(), ref, "", credentials.Registry{}, nil); !errdefs.IsNotFound(err) || !strings.Contains(err.Error(), "no matching manifest for "+describe(Platforms())) {
 		t.Errorf("pulling an image without this platform: unexpected error %v", err)
 	}
-	if _, err := s.Pull(t.Context(), ref, "linux/s390x", Auth{}, nil); !errdefs.IsNotImplemented(err) {
+	if _, err := s.Pull(t.Context(), ref, "linux/s390x", credentials.Registry{}, nil); !errdefs.IsNotImplemented(err) {
 		t.Errorf("pulling for another machine: unexpected error %v", err)
 	}
 	foreign := reg.push(t, "foreign:1", other)
-	if _, err := s.Pull(t.Context(), foreign, "linux/"+runtime.GOARCH, Auth{}, nil); !errdefs.IsNotFound(err) || !strings.Contains(err.Error(), "its platform (linux/s390x) does not match") {
+	if _, err := s.Pull(t.Context(), foreign, "linux/"+runtime.GOARCH, credentials.Registry{}, nil); !errdefs.IsNotFound(err) || !strings.Contains(err.Error(), "its platform (linux/s390x) does not match") {
 		t.Errorf("pulling an image that is only for another machine: unexpected error %v", err)
 	}
-	if img, err := s.Pull(t.Context(), foreign, "", Auth{}, nil); err != nil || img.Native() { // there may be an emulator
+	if img, err := s.Pull(t.Context(), foreign, "", credentials.Registry{}, nil); err != nil || img.Native() { // there may be an emulator
 		t.Errorf("pulling it without a platform: %v, native %v", err, img.Native())
 	}
 	windows := reg.push(t, "win:1", imageOf(t, v1.Platform{OS: "windows", Architecture: runtime.GOARCH}, baseLayer(t)))
-	if _, err := s.Pull(t.Context(), windows, "", Auth{}, nil); !errdefs.IsInvalidArgument(err) {
+	if _, err := s.Pull(t.Context(), windows, "", credentials.Registry{}, nil); !errdefs.IsInvalidArgument(err) {
 		t.Errorf("pulling an image for windows: unexpected error %v", err)
 	}
 	checkTidy(t, s)
@@ -198,12 +199,12 @@ func TestPullAuth(t *testing.T) {
 		fmt.Fprint(w, `{"errors":[{"code":"UNAUTHORIZED","message":"authentication required"}]}`)
 		return true
 	})
-	for _, auth := range []Auth{{}, {Username: "me", Password: "wrong"}} {
+	for _, auth := range []credentials.Registry{{}, {Username: "me", Password: "wrong"}} {
 		if _, err := s.Pull(t.Context(), ref, "", auth, nil); !errdefs.IsUnauthorized(err) || !strings.Contains(err.Error(), "unauthorized: authentication required") {
 			t.Errorf("auth %+v: %v", auth, err)
 		}
 	}
-	auth := Auth{Username: "me", Password: "right"}
+	auth := credentials.Registry{Username: "me", Password: "right"}
 	if _, err := s.Pull(t.Context(), ref, "", auth, nil); err != nil {
 		t.Error(err)
 	}
@@ -250,7 +251,7 @@ func TestPullErrors(t *testing.T) {
 			c.before()
 		}
 		start := time.Now()
-		_, err := s.Pull(t.Context(), c.ref, "", Auth{}, nil)
+		_, err := s.Pull(t.Context(), c.ref, "", credentials.Registry{}, nil)
 		if err == nil || !c.is(err) || !strings.Contains(err.Error(), c.text) {
 			t.Errorf("pulling %s: %v, want %q", c.ref, err, c.text)
 		}
@@ -296,7 +297,7 @@ func TestPullBadLayers(t *testing.T) {
 	bad := bytes.Clone(blob)
 	bad[len(bad)/2] ^= 0xff
 	reg.intercept(send(bad, false))
-	if _, err := s.Pull(t.Context(), ref, "", Auth{}, nil); err == nil {
+	if _, err := s.Pull(t.Context(), ref, "", credentials.Registry{}, nil); err == nil {
 		t.Error("a layer with wrong content was accepted")
 	} else {
 		t.Log(err)
@@ -308,7 +309,7 @@ func TestPullBadLayers(t *testing.T) {
 
 	hostileLayer := imageOf(t, here, tarOf(t, file{Name: "../x"}))
 	evil := reg.push(t, "evil:1", hostileLayer)
-	if _, err := s.Pull(t.Context(), evil, "", Auth{}, nil); !errdefs.IsInvalidArgument(err) {
+	if _, err := s.Pull(t.Context(), evil, "", credentials.Registry{}, nil); !errdefs.IsInvalidArgument(err) {
 		t.Errorf("pulling a hostile layer: unexpected error %v", err)
 	}
 	checkTidy(t, s)
@@ -320,7 +321,7 @@ func TestPullBadLayers(t *testing.T) {
 		return send(blob[:len(blob)/2], true)(w, req)
 	})
 	var h progressLog
-	if _, err := s.Pull(t.Context(), ref, "", Auth{}, h.tell); err != nil {
+	if _, err := s.Pull(t.Context(), ref, "", credentials.Registry{}, h.tell); err != nil {
 		t.Errorf("after one broken connection: %v", err)
 	}
 	h.has(t, digest.Hex[:12]+": Retrying in 1 second")
@@ -347,7 +348,7 @@ func TestPullIsCancelled(t *testing.T) {
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() { <-asked; cancel() }()
-	if _, err := s.Pull(ctx, ref, "", Auth{}, nil); !errors.Is(err, context.Canceled) {
+	if _, err := s.Pull(ctx, ref, "", credentials.Registry{}, nil); !errors.Is(err, context.Canceled) {
 		t.Errorf("cancelled pull: %v", err)
 	}
 	checkTidy(t, s)
@@ -365,7 +366,7 @@ func TestPullOnce(t *testing.T) {
 	var group sync.WaitGroup
 	for i := range 8 {
 		group.Go(func() {
-			if _, err := s.Pull(t.Context(), fmt.Sprintf("%s/web%d:1", reg.host, i%4), "", Auth{}, nil); err != nil {
+			if _, err := s.Pull(t.Context(), fmt.Sprintf("%s/web%d:1", reg.host, i%4), "", credentials.Registry{}, nil); err != nil {
 				t.Error(err)
 			}
 		})
@@ -401,7 +402,7 @@ func TestPlainHTTP(t *testing.T) {
 		return nil, errors.New("no network in this test")
 	})})})
 	for _, host := range []string{"10.1.2.3:5000", "192.168.1.1", "printer.local", "registry.example.com:80", "127.0.0.1.example.com:5000"} {
-		if _, err := s.Pull(t.Context(), host+"/web:1", "", Auth{Username: "me", Password: "secret"}, nil); err == nil {
+		if _, err := s.Pull(t.Context(), host+"/web:1", "", credentials.Registry{Username: "me", Password: "secret"}, nil); err == nil {
 			t.Errorf("pulling from %s succeeded without a network", host)
 		}
 		if schemes["http://"+host] || !schemes["https://"+host] {
@@ -409,7 +410,7 @@ func TestPlainHTTP(t *testing.T) {
 		}
 	}
 	for _, host := range []string{"127.0.0.1:5000", "127.9.9.9:5000", "[::1]:5000", "localhost:5000"} {
-		s.Pull(t.Context(), host+"/web:1", "", Auth{}, nil)
+		s.Pull(t.Context(), host+"/web:1", "", credentials.Registry{}, nil)
 		if !schemes["http://"+host] {
 			t.Errorf("%s: contacted %v, want http too", host, schemes)
 		}

@@ -18,6 +18,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/static"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"golang.org/x/sync/errgroup"
+
+	"satld/internal/model/credentials"
 )
 
 // pushParallel is how many layers are uploaded at once, as in Docker.
@@ -25,7 +27,7 @@ const pushParallel = 5
 
 // Push uploads the image with the name ref to its registry, with the layers that the
 // registry lacks. It returns the digest and size of the manifest.
-func (s *Store) Push(ctx context.Context, ref string, auth Auth, progress Progress) (v1.Descriptor, error) {
+func (s *Store) Push(ctx context.Context, ref string, auth credentials.Registry, progress Progress) (v1.Descriptor, error) {
 	named, err := parseTag(ref)
 	if err != nil {
 		return v1.Descriptor{}, err
@@ -127,7 +129,7 @@ func pushError(ctx context.Context, named reference.Named, err error) error {
 }
 
 // RemoteTags lists the tags of a repository in its registry.
-func (s *Store) RemoteTags(ctx context.Context, repository string, auth Auth) ([]string, error) {
+func (s *Store) RemoteTags(ctx context.Context, repository string, auth credentials.Registry) ([]string, error) {
 	named, err := parseName(repository)
 	if err != nil {
 		return nil, err

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"satld/internal/model/credentials"
 )
 
 func TestPush(t *testing.T) {
@@ -25,7 +27,7 @@ func TestPush(t *testing.T) {
 		defer mu.Unlock()
 		said = append(said, status)
 	}
-	pushed, err := s.Push(t.Context(), ref, Auth{}, progress)
+	pushed, err := s.Push(t.Context(), ref, credentials.Registry{}, progress)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,23 +40,23 @@ func TestPush(t *testing.T) {
 
 	// Another node gets the same image.
 	other := open(t, Config{})
-	if got, err := other.Pull(t.Context(), ref, "", Auth{}, nil); err != nil || got.ID != img.ID {
+	if got, err := other.Pull(t.Context(), ref, "", credentials.Registry{}, nil); err != nil || got.ID != img.ID {
 		t.Errorf("pulled %s, %v, want %s", got.ID, err, img.ID)
 	}
-	if tags, err := other.RemoteTags(t.Context(), r.host+"/team/app", Auth{}); err != nil || !slices.Equal(tags, []string{"1"}) {
+	if tags, err := other.RemoteTags(t.Context(), r.host+"/team/app", credentials.Registry{}); err != nil || !slices.Equal(tags, []string{"1"}) {
 		t.Errorf("tags %v, %v", tags, err)
 	}
 
 	// Nothing is uploaded twice.
 	said = nil
-	if again, err := s.Push(t.Context(), ref, Auth{}, progress); err != nil || again.Digest != pushed.Digest || count(said, "Layer already exists") != 2 {
+	if again, err := s.Push(t.Context(), ref, credentials.Registry{}, progress); err != nil || again.Digest != pushed.Digest || count(said, "Layer already exists") != 2 {
 		t.Errorf("second push: %s %v, %q", again.Digest, err, said)
 	}
 	said = nil
-	if again, err := other.Push(t.Context(), ref, Auth{}, progress); err != nil || again.Digest != pushed.Digest || count(said, "Layer already exists") != 2 {
+	if again, err := other.Push(t.Context(), ref, credentials.Registry{}, progress); err != nil || again.Digest != pushed.Digest || count(said, "Layer already exists") != 2 {
 		t.Errorf("push of the pulled image: %s %v, %q", again.Digest, err, said)
 	}
-	if _, err := s.Push(t.Context(), r.host+"/team/none:1", Auth{}, nil); err == nil {
+	if _, err := s.Push(t.Context(), r.host+"/team/none:1", credentials.Registry{}, nil); err == nil {
 		t.Error("an image that does not exist was pushed")
 	}
 }
@@ -83,10 +85,10 @@ func TestPushRetry(t *testing.T) {
 	s := open(t, Config{})
 	ref := r.host + "/app:1"
 	img := load(t, s, saved(t, ref, v1.Config{}, tarOf(t, file{Name: "a", Body: strings.Repeat("a", 1<<20)})))
-	if _, err := s.Push(t.Context(), ref, Auth{}, nil); err != nil || !failed.Load() {
+	if _, err := s.Push(t.Context(), ref, credentials.Registry{}, nil); err != nil || !failed.Load() {
 		t.Fatalf("push: %v, interrupted: %v", err, failed.Load())
 	}
-	if got, err := open(t, Config{}).Pull(t.Context(), ref, "", Auth{}, nil); err != nil || got.ID != img.ID {
+	if got, err := open(t, Config{}).Pull(t.Context(), ref, "", credentials.Registry{}, nil); err != nil || got.ID != img.ID {
 		t.Errorf("pulled %s, %v, want %s", got.ID, err, img.ID)
 	}
 }
@@ -104,7 +106,7 @@ func TestPushDenied(t *testing.T) {
 	s := open(t, Config{})
 	ref := r.host + "/app:1"
 	load(t, s, saved(t, ref, v1.Config{}, tarOf(t, file{Name: "a"})))
-	if _, err := s.Push(t.Context(), ref, Auth{}, nil); err == nil || !strings.Contains(err.Error(), "denied: requested access to the resource is denied") {
+	if _, err := s.Push(t.Context(), ref, credentials.Registry{}, nil); err == nil || !strings.Contains(err.Error(), "denied: requested access to the resource is denied") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/containerd/errdefs"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"satld/internal/model/credentials"
 )
 
 // sent returns what Send writes.
@@ -128,7 +130,7 @@ func TestInterruptedTransfer(t *testing.T) {
 // this one must not take the place of the right one.
 func TestForeignTransfer(t *testing.T) {
 	from, to := open(t, Config{}), open(t, Config{})
-	img, err := from.Pull(t.Context(), newRegistry(t).push(t, "foreign:1", imageOf(t, v1.Platform{OS: "linux", Architecture: "s390x"}, baseLayer(t))), "", Auth{}, nil)
+	img, err := from.Pull(t.Context(), newRegistry(t).push(t, "foreign:1", imageOf(t, v1.Platform{OS: "linux", Architecture: "s390x"}, baseLayer(t))), "", credentials.Registry{}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -207,7 +209,7 @@ func TestDigestOfLoadedImageWithSilentRegistry(t *testing.T) {
 	img := load(t, s, saved(t, ref, v1.Config{}, baseLayer(t)))
 	ctx, cancel := context.WithTimeout(t.Context(), 4*TagTimeout) // less than the retries take
 	defer cancel()
-	if desc, _, err := s.Digest(ctx, ref, Auth{}); err != nil || desc.Digest.String() != img.ID {
+	if desc, _, err := s.Digest(ctx, ref, credentials.Registry{}); err != nil || desc.Digest.String() != img.ID {
 		t.Errorf("got %v, %v; want the image's ID %s", desc.Digest, err, img.ID)
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"satld/internal/host/bsdsys"
 	"satld/internal/host/command"
+	"satld/internal/host/zfs"
 	"satld/test/fakefreebsd/toolkernel"
 )
 
@@ -68,7 +69,7 @@ func TestZFSCommands(t *testing.T) {
 		}
 	}
 	golden(t, "testdata/zfs/commands.golden", strings.Join(p.calls, "\n")+"\n")
-	if left := append(p.datasets(layersSet), p.datasets(containersSet)...); len(left) > 0 {
+	if left := append(p.datasets(layersSet), p.datasets(zfs.Containers)...); len(left) > 0 {
 		t.Errorf("datasets are left: %v", left)
 	}
 }
@@ -314,7 +315,7 @@ func TestZFSSharedLayers(t *testing.T) {
 	if _, _, err := s.Remove(t.Context(), "web:2", false); err != nil {
 		t.Fatal(err)
 	}
-	if left := append(p.datasets(layersSet), p.datasets(containersSet)...); len(left) > 0 {
+	if left := append(p.datasets(layersSet), p.datasets(zfs.Containers)...); len(left) > 0 {
 		t.Errorf("datasets are left: %v", left)
 	}
 	checkTidy(t, s)
@@ -403,7 +404,7 @@ func TestZFSReopen(t *testing.T) {
 	if got := content(t, mount(t, s, img.ID, "off"), "kept"); got != "kept" {
 		t.Errorf("kept is %q", got)
 	}
-	if got := p.datasets(containersSet); !slices.Equal(got, []string{"off", "on", "stray"}) {
+	if got := p.datasets(zfs.Containers); !slices.Equal(got, []string{"off", "on", "stray"}) {
 		t.Errorf("containers %v", got)
 	}
 	if got := p.datasets(layersSet); len(got) != 2 {
@@ -436,7 +437,7 @@ func TestZFSMountsAtOnce(t *testing.T) {
 	if n := len(p.datasets(layersSet)); n != 2 {
 		t.Errorf("%d datasets of layers, want 2", n)
 	}
-	if n := len(p.datasets(containersSet)); n != 8 {
+	if n := len(p.datasets(zfs.Containers)); n != 8 {
 		t.Errorf("%d datasets of containers, want 8", n)
 	}
 }

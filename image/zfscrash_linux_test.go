@@ -11,6 +11,7 @@ import (
 
 	"satld/internal/host/command"
 	"satld/internal/host/mounttable"
+	"satld/internal/host/zfs"
 	"satld/test/testutil"
 )
 
@@ -77,7 +78,7 @@ func TestZFSCrashAtEachStep(t *testing.T) {
 		if _, _, err := s.Remove(t.Context(), "web:1", false); err != nil {
 			t.Errorf("crash at %q, done %v: %v", commands[at], after, err)
 		}
-		if left := append(p.datasets(layersSet), p.datasets(containersSet)...); len(left) > 0 {
+		if left := append(p.datasets(layersSet), p.datasets(zfs.Containers)...); len(left) > 0 {
 			t.Errorf("crash at %q, done %v: datasets are left: %v", commands[at], after, left)
 		}
 		if left, err := mounttable.MountedBelow(state); err != nil || len(left) > 0 {

@@ -46,7 +46,7 @@ func (z *zfsRoots) open(ctx context.Context) error {
 	if err := z.sets.Prepare(ctx); err != nil {
 		return err
 	}
-	roots, err := z.sets.Below(ctx, z.sets.Root+"/"+containersSet)
+	roots, err := z.sets.Below(ctx, z.sets.Root+"/"+zfs.Containers)
 	if err != nil {
 		return err
 	}
@@ -189,7 +189,7 @@ func (z *zfsRoots) stack(ctx context.Context, layers []tree) (snapshot string, u
 // lock.
 func (z *zfsRoots) ensure(ctx context.Context, name, snapshot, chain string, layers []tree) error {
 	found, err := z.sets.Below(ctx, name)
-	if err != nil || slices.ContainsFunc(found, func(d dataset) bool { return d.Name == snapshot }) {
+	if err != nil || slices.ContainsFunc(found, func(d zfs.Dataset) bool { return d.Name == snapshot }) {
 		return err
 	}
 	if len(found) > 0 { // incomplete
@@ -287,7 +287,7 @@ func (z *zfsRoots) kept(ctx context.Context) (int64, error) {
 
 // layerSet is the dataset of a stack of layers.
 type layerSet struct {
-	dataset
+	zfs.Dataset
 	chain string
 	final bool // has its snapshot, so it is complete
 }
@@ -301,8 +301,8 @@ func (z *zfsRoots) layerSets(ctx context.Context) ([]layerSet, error) {
 	var layers []layerSet
 	for _, d := range all {
 		if chain, ok := strings.CutPrefix(d.Name, z.sets.layer("")); ok && containerID.MatchString(chain) {
-			whole := slices.ContainsFunc(all, func(s dataset) bool { return s.Name == d.Name+"@"+finalSnapshot })
-			layers = append(layers, layerSet{dataset: d, chain: chain, final: whole})
+			whole := slices.ContainsFunc(all, func(s zfs.Dataset) bool { return s.Name == d.Name+"@"+finalSnapshot })
+			layers = append(layers, layerSet{Dataset: d, chain: chain, final: whole})
 		}
 	}
 	return layers, nil
@@ -311,7 +311,7 @@ func (z *zfsRoots) layerSets(ctx context.Context) ([]layerSet, error) {
 // sweep continues after failures and returns all of them. It never destroys a
 // container's root; Release does that.
 func (z *zfsRoots) sweep(ctx context.Context, needed func() map[string]bool) error {
-	roots, err := z.sets.Below(ctx, z.sets.Root+"/"+containersSet)
+	roots, err := z.sets.Below(ctx, z.sets.Root+"/"+zfs.Containers)
 	if err != nil {
 		return err
 	}

@@ -10,14 +10,14 @@ import (
 	"github.com/containerd/errdefs"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"satld/image"
+	"satld/internal/model/credentials"
 )
 
 func TestDistributionInspect(t *testing.T) {
 	f := newFixture(t)
 	var asked string
-	var auth image.Auth
-	f.images.digest = func(_ context.Context, ref string, a image.Auth) (v1.Descriptor, []v1.Platform, error) {
+	var auth credentials.Registry
+	f.images.digest = func(_ context.Context, ref string, a credentials.Registry) (v1.Descriptor, []v1.Platform, error) {
 		asked, auth = ref, a
 		if strings.HasPrefix(ref, "private") {
 			return v1.Descriptor{}, nil, errdefs.ErrUnauthenticated.WithMessage("unauthorized: authentication required")
@@ -27,7 +27,7 @@ func TestDistributionInspect(t *testing.T) {
 	}
 	code, _, body := f.do(t, "GET", "/v1.51/distribution/registry.example.com/a/b/json", "")
 	want := `{"Descriptor":{"mediaType":"application/vnd.oci.image.index.v1+json","digest":"sha256:` + strings.Repeat("a", 64) + `","size":5},"Platforms":[{"architecture":"arm","os":"linux","variant":"v7"}]}` + "\n"
-	if code != 200 || body != want || asked != "registry.example.com/a/b:latest" || auth != (image.Auth{}) {
+	if code != 200 || body != want || asked != "registry.example.com/a/b:latest" || auth != (credentials.Registry{}) {
 		t.Errorf("status %d: %s %s", code, body, asked)
 	}
 	if code, _, body := f.do(t, "GET", "/distribution/private:1/json", ""); code != 401 || !strings.Contains(body, "unauthorized") {

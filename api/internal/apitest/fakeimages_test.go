@@ -15,14 +15,15 @@ import (
 	"satld/cluster/imagecopy"
 	"satld/image"
 	"satld/internal/host/fstree"
+	"satld/internal/model/credentials"
 )
 
 // fakeImages implements Images. Methods whose field is nil return ErrNotFound.
 type fakeImages struct {
 	imagecopy.Images // nil: not used
 
-	pull   func(context.Context, string, image.Auth, image.Progress) (image.Image, error)
-	push   func(string, image.Auth, image.Progress) (v1.Descriptor, error)
+	pull   func(context.Context, string, credentials.Registry, image.Progress) (image.Image, error)
+	push   func(string, credentials.Registry, image.Progress) (v1.Descriptor, error)
 	remote []string // tags in the registry, of every repository
 	load   func(context.Context, io.Reader, image.Progress) ([]image.Image, error)
 	save   func(context.Context, []string, io.Writer) error
@@ -31,7 +32,7 @@ type fakeImages struct {
 	list   func() []image.Image
 	tag    func(string, string) error
 	remove func(context.Context, string, bool) ([]string, []string, error)
-	digest func(context.Context, string, image.Auth) (v1.Descriptor, []v1.Platform, error)
+	digest func(context.Context, string, credentials.Registry) (v1.Descriptor, []v1.Platform, error)
 	pinned map[string]string // by reference
 	layers int64
 	// storage drivers by container; the key "" is the one of new containers
@@ -40,21 +41,21 @@ type fakeImages struct {
 
 func noImage(ref string) error { return errdefs.ErrNotFound.WithMessage("No such image: " + ref) }
 
-func (f *fakeImages) Pull(ctx context.Context, ref, _ string, auth image.Auth, p image.Progress) (image.Image, error) {
+func (f *fakeImages) Pull(ctx context.Context, ref, _ string, auth credentials.Registry, p image.Progress) (image.Image, error) {
 	if f.pull == nil {
 		return image.Image{}, noImage(ref)
 	}
 	return f.pull(ctx, ref, auth, p)
 }
 
-func (f *fakeImages) Push(_ context.Context, ref string, auth image.Auth, p image.Progress) (v1.Descriptor, error) {
+func (f *fakeImages) Push(_ context.Context, ref string, auth credentials.Registry, p image.Progress) (v1.Descriptor, error) {
 	if f.push == nil {
 		return v1.Descriptor{}, noImage(ref)
 	}
 	return f.push(ref, auth, p)
 }
 
-func (f *fakeImages) RemoteTags(_ context.Context, repository string, _ image.Auth) ([]string, error) {
+func (f *fakeImages) RemoteTags(_ context.Context, repository string, _ credentials.Registry) ([]string, error) {
 	if f.remote == nil {
 		return nil, noImage(repository)
 	}
@@ -121,7 +122,7 @@ func (f *fakeImages) Remove(ctx context.Context, ref string, force bool) ([]stri
 	return f.remove(ctx, ref, force)
 }
 
-func (f *fakeImages) Digest(ctx context.Context, ref string, auth image.Auth) (v1.Descriptor, []v1.Platform, error) {
+func (f *fakeImages) Digest(ctx context.Context, ref string, auth credentials.Registry) (v1.Descriptor, []v1.Platform, error) {
 	if f.digest == nil {
 		return v1.Descriptor{}, nil, noImage(ref)
 	}

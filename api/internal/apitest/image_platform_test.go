@@ -12,6 +12,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"satld/image"
+	"satld/internal/model/credentials"
 )
 
 func TestImageRequestsChoosePlatform(t *testing.T) {
@@ -20,7 +21,10 @@ func TestImageRequestsChoosePlatform(t *testing.T) {
 	done := 0
 	f.images.save = func(context.Context, []string, io.Writer) error { done++; return nil }
 	f.images.remove = func(context.Context, string, bool) ([]string, []string, error) { done++; return nil, nil, nil }
-	f.images.push = func(string, image.Auth, image.Progress) (v1.Descriptor, error) { done++; return v1.Descriptor{}, nil }
+	f.images.push = func(string, credentials.Registry, image.Progress) (v1.Descriptor, error) {
+		done++
+		return v1.Descriptor{}, nil
+	}
 	f.images.load = func(context.Context, io.Reader, image.Progress) ([]image.Image, error) {
 		done++
 		return []image.Image{bbImage()}, nil

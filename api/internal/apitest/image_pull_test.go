@@ -18,6 +18,7 @@ import (
 	"github.com/docker/docker/api/types/registry"
 
 	"satld/image"
+	"satld/internal/model/credentials"
 )
 
 // lines decodes a JSON stream.
@@ -42,8 +43,8 @@ func TestImagePull(t *testing.T) {
 	happened, cancel := actions(f)
 	defer cancel()
 	var ref string
-	var auth image.Auth
-	f.images.pull = func(_ context.Context, r string, a image.Auth, p image.Progress) (image.Image, error) {
+	var auth credentials.Registry
+	f.images.pull = func(_ context.Context, r string, a credentials.Registry, p image.Progress) (image.Image, error) {
 		ref, auth = r, a
 		p("Pulling from library/nginx", "1", 0, 0)
 		for i := range int64(1000) { // as fast as from a local registry
@@ -64,7 +65,7 @@ func TestImagePull(t *testing.T) {
 	}
 	raw, _ := io.ReadAll(resp.Body)
 	resp.Body.Close()
-	if resp.StatusCode != 200 || resp.Header.Get("Content-Type") != "application/json" || ref != "nginx:1" || auth != (image.Auth{Username: "u", Password: "p"}) {
+	if resp.StatusCode != 200 || resp.Header.Get("Content-Type") != "application/json" || ref != "nginx:1" || auth != (credentials.Registry{Username: "u", Password: "p"}) {
 		t.Fatalf("status %d, headers %v, reference %s, credentials %+v", resp.StatusCode, resp.Header, ref, auth)
 	}
 	got := lines(t, string(raw))
@@ -90,7 +91,7 @@ func TestImagePullFails(t *testing.T) {
 	f := newFixture(t)
 	withImages(f)
 	early := true
-	f.images.pull = func(_ context.Context, _ string, _ image.Auth, p image.Progress) (image.Image, error) {
+	f.images.pull = func(_ context.Context, _ string, _ credentials.Registry, p image.Progress) (image.Image, error) {
 		if !early {
 			p("Downloading", "aaaaaaaaaaaa", 1, 10)
 		}
@@ -107,7 +108,7 @@ func TestImagePullFails(t *testing.T) {
 		got[1]["errorDetail"].(map[string]any)["message"] != got[1]["error"] {
 		t.Errorf("late: status %d: %s", code, body)
 	}
-	f.images.pull = func(context.Context, string, image.Auth, image.Progress) (image.Image, error) {
+	f.images.pull = func(context.Context, string, credentials.Registry, image.Progress) (image.Image, error) {
 		return image.Image{}, errdefs.ErrUnauthenticated.WithMessage("unauthorized: authentication required")
 	}
 	code, _, body = f.do(t, "POST", "/images/create?fromImage=registry.example.com/x&tag=1", "")
@@ -132,7 +133,7 @@ func TestImagePullFails(t *testing.T) {
 	}
 	for _, ref := range []string{"nginx@sha256:" + strings.Repeat("a", 64), "nginx&tag=sha256:" + strings.Repeat("a", 64)} {
 		var got string
-		f.images.pull = func(_ context.Context, r string, _ image.Auth, _ image.Progress) (image.Image, error) {
+		f.images.pull = func(_ context.Context, r string, _ credentials.Registry, _ image.Progress) (image.Image, error) {
 			got = r
 			return nginxImage(), nil
 		}
@@ -148,7 +149,7 @@ func TestImagePullClientDisconnects(t *testing.T) {
 	f := newSocketFixture(t, "")
 	withImages(f.fixture)
 	ended := make(chan error, 1)
-	f.images.pull = func(ctx context.Context, _ string, _ image.Auth, p image.Progress) (image.Image, error) {
+	f.images.pull = func(ctx context.Context, _ string, _ credentials.Registry, p image.Progress) (image.Image, error) {
 		p("Downloading", "aaaaaaaaaaaa", 1, 10)
 		<-ctx.Done()
 		ended <- ctx.Err()

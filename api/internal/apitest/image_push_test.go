@@ -11,13 +11,14 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"satld/image"
+	"satld/internal/model/credentials"
 )
 
 func TestImagePush(t *testing.T) {
 	f := newFixture(t)
 	withImages(f)
 	var pushed []string
-	f.images.push = func(ref string, _ image.Auth, p image.Progress) (v1.Descriptor, error) {
+	f.images.push = func(ref string, _ credentials.Registry, p image.Progress) (v1.Descriptor, error) {
 		pushed = append(pushed, ref)
 		p("Pushed", "aaaaaaaaaaaa", 0, 0)
 		return v1.Descriptor{Digest: v1.Hash{Algorithm: "sha256", Hex: "c"}, Size: 7}, nil
@@ -41,7 +42,7 @@ func TestImagePullAll(t *testing.T) {
 	f := newFixture(t)
 	f.images.remote = []string{"1", "2"}
 	var pulled []string
-	f.images.pull = func(_ context.Context, ref string, _ image.Auth, p image.Progress) (image.Image, error) {
+	f.images.pull = func(_ context.Context, ref string, _ credentials.Registry, p image.Progress) (image.Image, error) {
 		pulled = append(pulled, ref)
 		p("Pull complete", "aaaaaaaaaaaa", 0, 0)
 		return image.Image{}, nil

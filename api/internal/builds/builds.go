@@ -257,19 +257,19 @@ func buildLimits(q url.Values, o *request.Options) error {
 
 // buildAuth returns the credentials for registries in a header that has those of several.
 // Unreadable ones are ignored, as in httpx.RequestAuth.
-func buildAuth(header string) func(host string) image.Auth {
+func buildAuth(header string) func(host string) credentials.Registry {
 	all := map[string]registry.AuthConfig{}
 	if data, err := base64.URLEncoding.DecodeString(header); err == nil {
 		_ = json.Unmarshal(data, &all)
 	}
-	return func(domain string) image.Auth {
+	return func(domain string) credentials.Registry {
 		for server, a := range all {
 			host, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(server, "https://"), "http://"), "/")
 			if host == domain || domain == "registry-1.docker.io" && host == "index.docker.io" {
 				return credentials.FromDocker(a)
 			}
 		}
-		return image.Auth{}
+		return credentials.Registry{}
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/docker/docker/api/types/registry"
 	timetypes "github.com/docker/docker/api/types/time"
 
-	"satld/image"
 	"satld/internal/model/credentials"
 	"satld/internal/util/fault"
 )
@@ -150,10 +149,10 @@ func MatchesPrune(args filters.Args, labels map[string]string) bool {
 
 // RequestAuth returns the registry credentials of a request. Unreadable ones are
 // ignored, as in Docker, because many clients send an empty header.
-func RequestAuth(r *http.Request) image.Auth {
+func RequestAuth(r *http.Request) credentials.Registry {
 	a, err := registry.DecodeAuthConfig(r.Header.Get(registry.AuthHeader))
 	if err != nil || a == nil {
-		return image.Auth{}
+		return credentials.Registry{}
 	}
 	return credentials.FromDocker(*a)
 }

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"satld/image"
+	"satld/internal/model/credentials"
 	"satld/internal/util/fault"
 )
 
@@ -173,7 +173,7 @@ func FuzzParseFilters(f *testing.F) {
 
 func TestRequestAuth(t *testing.T) {
 	encode := func(s string) string { return base64.URLEncoding.EncodeToString([]byte(s)) }
-	for header, want := range map[string]image.Auth{
+	for header, want := range map[string]credentials.Registry{
 		"":                              {},
 		"!!":                            {},
 		encode(`{}`):                    {},

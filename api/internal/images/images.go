@@ -22,6 +22,7 @@ import (
 	"satld/cluster/imageops"
 	"satld/executor"
 	"satld/image"
+	"satld/internal/model/credentials"
 	"satld/internal/model/events"
 	"satld/internal/util/fault"
 )
@@ -34,12 +35,12 @@ type Backend interface {
 	Driver(containerID string) string
 	// Pull fetches an image from its registry and tags it. With platform "" it chooses
 	// the best one for this node.
-	Pull(ctx context.Context, ref, platform string, auth image.Auth, progress image.Progress) (image.Image, error)
+	Pull(ctx context.Context, ref, platform string, auth credentials.Registry, progress image.Progress) (image.Image, error)
 	// RemoteTags lists the tags of a repository in its registry.
-	RemoteTags(ctx context.Context, repository string, auth image.Auth) ([]string, error)
+	RemoteTags(ctx context.Context, repository string, auth credentials.Registry) ([]string, error)
 	// Push uploads an image to its registry, and returns the digest and size of its
 	// manifest.
-	Push(ctx context.Context, ref string, auth image.Auth, progress image.Progress) (v1.Descriptor, error)
+	Push(ctx context.Context, ref string, auth credentials.Registry, progress image.Progress) (v1.Descriptor, error)
 	// Load reads an archive of `docker save`, or an OCI archive: the images of the chosen platforms, or all if none is chosen.
 	Load(ctx context.Context, archive io.Reader, chosen []string, progress image.Progress) ([]image.Image, error)
 	// Save writes an archive as `docker save` does.
@@ -49,7 +50,7 @@ type Backend interface {
 	Import(ctx context.Context, archive io.Reader, ref, platform, message string, changes []string) (image.Image, error)
 	Tag(ref, target string) error
 	// Digest asks a registry for the digest and the platforms of an image.
-	Digest(ctx context.Context, ref string, auth image.Auth) (v1.Descriptor, []v1.Platform, error)
+	Digest(ctx context.Context, ref string, auth credentials.Registry) (v1.Descriptor, []v1.Platform, error)
 }
 
 // Handler serves the images of this node.

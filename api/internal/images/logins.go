@@ -12,7 +12,6 @@ import (
 
 	"satld/cluster/access"
 	"satld/cluster/objects"
-	"satld/image"
 	"satld/internal/model/credentials"
 	"satld/internal/store/storepeek"
 )
@@ -24,7 +23,7 @@ type Logins struct {
 }
 
 // For returns the login for an image's repository, from the service that has changed last. A node without the store has none.
-func (l Logins) For(ctx context.Context, named reference.Named) (login image.Auth, ok bool) {
+func (l Logins) For(ctx context.Context, named reference.Named) (login credentials.Registry, ok bool) {
 	isManager := l.Gate.Cluster.Active() && l.Gate.Cluster.Manager()
 	if !isManager || l.Gate.Loaded(ctx) != nil {
 		return login, false
@@ -33,7 +32,7 @@ func (l Logins) For(ctx context.Context, named reference.Named) (login image.Aut
 	l.Cluster.Store().View(func(tx store.ReadTx) {
 		for s := range storepeek.EachService(tx) {
 			found := loginOf(s.Spec.Task.GetContainer(), named.Name())
-			if found != (image.Auth{}) && s.Meta.Version.Index >= newest {
+			if found != (credentials.Registry{}) && s.Meta.Version.Index >= newest {
 				login, ok, newest = found, true, s.Meta.Version.Index
 			}
 		}
@@ -42,17 +41,17 @@ func (l Logins) For(ctx context.Context, named reference.Named) (login image.Aut
 }
 
 // loginOf returns the login that a spec has for a repository, or an empty one.
-func loginOf(c *api.ContainerSpec, repository string) image.Auth {
+func loginOf(c *api.ContainerSpec, repository string) credentials.Registry {
 	if c == nil || c.PullOptions == nil {
-		return image.Auth{}
+		return credentials.Registry{}
 	}
 	named, err := reference.ParseNormalizedNamed(c.Image)
 	if err != nil || named.Name() != repository {
-		return image.Auth{}
+		return credentials.Registry{}
 	}
 	auth, err := registry.DecodeAuthConfig(c.PullOptions.RegistryAuth)
 	if err != nil { // the service's tasks report it
-		return image.Auth{}
+		return credentials.Registry{}
 	}
 	return credentials.FromDocker(*auth)
 }

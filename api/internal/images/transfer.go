@@ -20,6 +20,7 @@ import (
 	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
 	"satld/image"
+	"satld/internal/model/credentials"
 	"satld/internal/model/reason"
 	"satld/internal/util/fault"
 )
@@ -60,7 +61,7 @@ func (h *Handler) pull(w http.ResponseWriter, r *http.Request, name, tag, platfo
 }
 
 // pullImage pulls an image whose name has a tag or a digest.
-func (h *Handler) pullImage(ctx context.Context, named reference.Named, platform string, auth image.Auth, progress image.Progress) error {
+func (h *Handler) pullImage(ctx context.Context, named reference.Named, platform string, auth credentials.Registry, progress image.Progress) error {
 	ref, name := reference.FamiliarString(named), reference.FamiliarName(named)
 	img, err := h.Images.Pull(ctx, ref, platform, auth, progress)
 	if errdefs.IsUnauthorized(err) {
@@ -129,7 +130,7 @@ func (h *Handler) localTags(named reference.Named) (refs []reference.NamedTagged
 	return refs
 }
 
-func (h *Handler) pushTag(ctx context.Context, ref reference.NamedTagged, auth image.Auth, out *httpx.Progress) error {
+func (h *Handler) pushTag(ctx context.Context, ref reference.NamedTagged, auth credentials.Registry, out *httpx.Progress) error {
 	familiar := reference.FamiliarString(ref)
 	desc, err := h.Images.Push(ctx, familiar, auth, out.Report)
 	if err != nil {
@@ -150,7 +151,7 @@ type pushResult struct {
 }
 
 // pullAll pulls all tags of a repository, for `docker pull -a`.
-func (h *Handler) pullAll(ctx context.Context, named reference.Named, platform string, auth image.Auth, out *httpx.Progress) error {
+func (h *Handler) pullAll(ctx context.Context, named reference.Named, platform string, auth credentials.Registry, out *httpx.Progress) error {
 	tags, err := h.Images.RemoteTags(ctx, reference.FamiliarName(named), auth)
 	if err != nil {
 		return err
@@ -284,11 +285,11 @@ func (h *Handler) distribution(w http.ResponseWriter, r *http.Request) error {
 
 // lookUp asks a registry about an image. If that refuses a client without a login, it uses the one that services
 // have for the repository: their updates keep it, so nodes will pull with it too.
-func (h *Handler) lookUp(ctx context.Context, named reference.Named, auth image.Auth) (v1.Descriptor, []v1.Platform, error) {
+func (h *Handler) lookUp(ctx context.Context, named reference.Named, auth credentials.Registry) (v1.Descriptor, []v1.Platform, error) {
 	ref := reference.FamiliarString(reference.TagNameOnly(named))
 	desc, platforms, err := h.Images.Digest(ctx, ref, auth)
 	refused := errdefs.IsUnauthorized(err) || errdefs.IsNotFound(err) || reason.RateLimited.Caused(err)
-	if refused && auth == (image.Auth{}) {
+	if refused && auth == (credentials.Registry{}) {
 		if stored, ok := h.Logins.For(ctx, named); ok {
 			return h.Images.Digest(ctx, ref, stored)
 		}

@@ -20,6 +20,7 @@ import (
 	"satld/executor"
 	"satld/image"
 	"satld/internal/host/fstree"
+	"satld/internal/model/credentials"
 	"satld/internal/util/loop"
 	"satld/test/internal/schedule"
 )
@@ -56,7 +57,7 @@ func (f fakeImages) Get(ref string) (image.Image, error) {
 	})
 }
 
-func (f fakeImages) Pull(ctx context.Context, ref, _ string, _ image.Auth, _ image.Progress) (image.Image, error) {
+func (f fakeImages) Pull(ctx context.Context, ref, _ string, _ credentials.Registry, _ image.Progress) (image.Image, error) {
 	for stalled := true; stalled; {
 		if !loop.Sleep(ctx, pullTime) {
 			return image.Image{}, ctx.Err()
