@@ -19,7 +19,7 @@ func TestDashboardPasswordIsChecked(t *testing.T) {
 		"the file is empty":         {writeConfig(t, "\n"), "--dashboard-addr", "127.0.0.1:0"},
 	} {
 		args = append([]string{"--config", writeConfig(t, ""), "--state-dir", dir, "--socket", "/nonexistent/satl.sock", "--" + passwordFlag}, args...)
-		if err := validate(args, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), passwordFlag) || !strings.Contains(err.Error(), want) {
+		if err := subcommands["validate"].run(args, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), passwordFlag) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error that names the flag and says %q", err, want)
 		}
 	}

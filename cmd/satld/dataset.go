@@ -87,11 +87,7 @@ func (c Config) checkDataset(ctx context.Context) []finding.Finding {
 }
 
 // giveDataset is `satld dataset`.
-func giveDataset(args []string, stdout, stderr io.Writer) error {
-	cfg, err := load(platform.OS, args)
-	if err != nil {
-		return err
-	}
+func giveDataset(cfg Config, stdout, stderr io.Writer) error {
 	if platform.OS != "freebsd" {
 		return errors.New("satld uses ZFS only on FreeBSD")
 	}

@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"satld/internal/host/finding"
-	"satld/internal/host/platform"
 	"satld/internal/util/escape"
 	"satld/jail"
 	"satld/network"
@@ -23,11 +22,7 @@ import (
 const portsTopic finding.Topic = "ports"
 
 // doctor prints all findings about this host. It returns an error unless all checks ran, and found no more than notes.
-func doctor(args []string, stdout, _ io.Writer) error {
-	cfg, err := load(platform.OS, args)
-	if err != nil {
-		return err
-	}
+func doctor(cfg Config, stdout, _ io.Writer) error {
 	if os.Geteuid() != 0 { // look for programs where the daemon will
 		if err := os.Setenv("PATH", os.Getenv("PATH")+":/usr/local/sbin:/usr/sbin:/sbin"); err != nil {
 			return err

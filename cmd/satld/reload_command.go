@@ -5,16 +5,10 @@ package main
 import (
 	"fmt"
 	"io"
-
-	"satld/internal/host/platform"
 )
 
 // reloadCommand is `satld reload`. Unlike a signal, it learns the result.
-func reloadCommand(args []string, stdout, _ io.Writer) error {
-	cfg, err := load(platform.OS, args)
-	if err != nil {
-		return err
-	}
+func reloadCommand(cfg Config, stdout, _ io.Writer) error {
 	if err := ping(cfg.Socket); err != nil {
 		return fmt.Errorf("%w. If you have changed its socket, restart it", err)
 	}

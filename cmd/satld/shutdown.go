@@ -18,7 +18,6 @@ import (
 
 	"satld/api/satl"
 	"satld/cmd/satld/internal/shutdownview"
-	"satld/internal/host/platform"
 	"satld/internal/host/porthealth"
 	"satld/internal/model/reason"
 	"satld/internal/model/shutdown"
@@ -44,17 +43,14 @@ func (c Config) checkShutdown() error {
 }
 
 // shutdownCommand is `satld shutdown`.
-func shutdownCommand(args []string, _, stderr io.Writer) error {
-	cfg, err := load(platform.OS, args)
-	if err != nil {
-		return err
-	}
+func shutdownCommand(cfg Config, _, stderr io.Writer) error {
 	if err := ping(cfg.Socket); err != nil { // the request itself has no time limit
 		return err
 	}
 	signal.Ignore(syscall.SIGPIPE) // the init system must wait for the end, even if its log has stopped
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
+	var err error
 	ended := loop.Go(func() { err = requestShutdown(cfg) })
 	if !shutdownview.Show(ctx, stderr, socketClient(cfg.Socket, pingTimeout), ended) {
 		return errors.New("the wait was interrupted, and the shutdown continues in the daemon")

@@ -28,7 +28,7 @@ the same findings when it starts, and 'satl info' shows them. It changes nothing
 works whether or not the daemon runs. Some checks need root. The exit status is 1 if there
 is a failure or a warning, or if a check could not run.
 `,
-		run: doctor,
+		run: withConfig(doctor),
 	},
 	"validate": {
 		usage: "validate [flags]",
@@ -37,14 +37,14 @@ files. It changes nothing, and works while the daemon runs. satld also reads the
 configuration file of SatL, the daemon that it can replace: for each key that only SatL
 has, such as pf_mode, validate prints satld's key, or that it has no effect.
 `,
-		run: validate,
+		run: withConfig(validate),
 	},
 	"ping": {
 		usage: "ping [flags]",
 		help: `Exits with status 0 if the daemon answers on --socket within 5 seconds, otherwise
 with 1.
 `,
-		run: withConfig(func(cfg Config) error { return ping(cfg.Socket) }),
+		run: withConfig(func(cfg Config, _, _ io.Writer) error { return ping(cfg.Socket) }),
 	},
 	"reload": {
 		usage: "reload [flags]",
@@ -52,7 +52,7 @@ with 1.
 The exit status is 0 only if all settings are in effect afterwards. Otherwise it names
 those that need a restart, or why they cannot be applied. 'satl status' shows them too.
 `,
-		run: reloadCommand,
+		run: withConfig(reloadCommand),
 	},
 	"shutdown": {
 		usage: "shutdown [flags]",
@@ -62,7 +62,7 @@ stops all containers, clients first. It then starts nothing until it is restarte
 systemd unit and the rc.d script run this when the machine shuts down. The exit status
 is 1 if a container still runs after --shutdown-timeout.
 `,
-		run: shutdownCommand,
+		run: withConfig(shutdownCommand),
 	},
 	"cleanup": {
 		usage: "cleanup [flags]",
@@ -80,7 +80,7 @@ grace periods, within --shutdown-timeout. With --no-grace they are killed at onc
 it, with the suffix .moved. If the command is interrupted, run it again, or just start
 the daemon. A new installation gets its dataset without this command.
 `,
-		run: giveDataset,
+		run: withConfig(giveDataset),
 	},
 	"restore": {
 		usage: "restore FILE [flags]",
@@ -93,14 +93,14 @@ that the cluster had, from the terminal or standard input.
 	},
 }
 
-// withConfig makes a subcommand of a function that needs only the configuration.
-func withConfig(run func(Config) error) func([]string, io.Writer, io.Writer) error {
-	return func(args []string, _, _ io.Writer) error {
+// withConfig makes a subcommand of a function that takes no arguments but the configuration.
+func withConfig(run func(cfg Config, stdout, stderr io.Writer) error) func([]string, io.Writer, io.Writer) error {
+	return func(args []string, stdout, stderr io.Writer) error {
 		cfg, err := load(platform.OS, args)
 		if err != nil {
 			return err
 		}
-		return run(cfg)
+		return run(cfg, stdout, stderr)
 	}
 }
 

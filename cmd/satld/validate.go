@@ -17,11 +17,7 @@ import (
 )
 
 // validate checks the configuration, and prints the remarks on it.
-func validate(args []string, stdout, _ io.Writer) error {
-	c, err := load(platform.OS, args)
-	if err != nil {
-		return err
-	}
+func validate(c Config, stdout, _ io.Writer) error {
 	if err := c.checkMachine(context.Background()); err != nil {
 		return c.file.attribute(err)
 	}
