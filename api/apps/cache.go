@@ -28,12 +28,12 @@ type Options struct {
 	// It is called once per pass.
 	List func(ctx context.Context) []Container
 	// Declared returns the applications that services of the cluster belong to, and
-	// whether they opt in. It may be nil.
+	// whether they opt in.
 	Declared func() map[string]Declared
 	// OutOfService returns why load balancers should send this node no clients, or "". No application is healthy
-	// then. It is called for each request, and may be nil.
+	// then. It is called for each request.
 	OutOfService func() string
-	// OnPass gets what each pass means for the tasks of this node, by container ID. It may be nil.
+	// OnPass gets what each pass means for the tasks of this node, by container ID.
 	OnPass func(map[string]condition.App)
 	Logger *slog.Logger // nil is slog.Default()
 }
@@ -82,19 +82,15 @@ func (c *Cache) refresh(ctx context.Context, now time.Time) {
 			declared[name] = Undeclared
 		}
 	}
-	if c.Declared != nil {
-		maps.Copy(declared, c.Declared())
-	}
+	maps.Copy(declared, c.Declared())
 	next := &verdicts{at: now, all: make(map[string]Verdict, len(declared))}
 	for name, d := range declared {
 		next.all[name] = Judge(name, d, containers, now)
 	}
 	c.logChanges(c.now.Swap(next), next)
-	if c.OnPass != nil {
-		var byID map[string]condition.App
-		byID, c.wasHealthy = effects(containers, next, c.wasHealthy)
-		c.OnPass(byID)
-	}
+	var byID map[string]condition.App
+	byID, c.wasHealthy = effects(containers, next, c.wasHealthy)
+	c.OnPass(byID)
 }
 
 // logChanges logs changed verdicts of applications that opted in.
@@ -132,10 +128,8 @@ func (c *Cache) Get(name string) Verdict {
 
 // onThisNode makes a verdict unhealthy while the node is out of service.
 func (c *Cache) onThisNode(v Verdict) Verdict {
-	if c.OutOfService != nil {
-		if why := c.OutOfService(); why != "" {
-			v.Healthy, v.Rule = false, why
-		}
+	if why := c.OutOfService(); why != "" {
+		v.Healthy, v.Rule = false, why
 	}
 	return v
 }

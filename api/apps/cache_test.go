@@ -25,6 +25,7 @@ import (
 	"satld/api/satl"
 	"satld/executor"
 	"satld/healthcheck"
+	"satld/internal/model/condition"
 	"satld/internal/model/dockerlabel"
 )
 
@@ -149,11 +150,19 @@ func TestCache(t *testing.T) {
 	})
 }
 
+// newCache returns the cache of a node that is in service, in a cluster without stacks.
+func newCache(list func(context.Context) []Container) *Cache {
+	return New(Options{
+		List: list, Declared: func() map[string]Declared { return nil }, OutOfService: func() string { return "" },
+		OnPass: func(map[string]condition.App) {}, Logger: slog.New(slog.DiscardHandler),
+	})
+}
+
 // TestHandler checks the routes, and that the response matches satl.App.
 func TestHandler(t *testing.T) {
-	c := New(Options{Logger: slog.New(slog.DiscardHandler), List: func(context.Context) []Container {
+	c := newCache(func(context.Context) []Container {
 		return []Container{{Labels: compose("my shop/1"), Running: true, Probed: true, Health: healthcheck.Healthy}}
-	}})
+	})
 	c.refresh(t.Context(), time.Now())
 	h := c.Handler()
 	code, v, body := ask(t, h, "GET", "/satl/v1/apps/my%20shop%2F1/health")
@@ -253,7 +262,7 @@ func TestFromNode(t *testing.T) {
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("%q:\n got %+v\nwant %+v", c.text, got, want)
 		}
-		cache := New(Options{List: list, Logger: slog.New(slog.DiscardHandler)})
+		cache := newCache(list)
 		cache.refresh(t.Context(), time.Now())
 		code, v, body := ask(t, cache.Handler(), "GET", "/satl/v1/apps/shop/health")
 		if v.Healthy != (c.problem == "") || code == 200 != v.Healthy || !strings.Contains(v.Rule, c.problem) || strings.Contains(body, secret) {

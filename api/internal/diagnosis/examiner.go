@@ -62,10 +62,10 @@ type Cluster interface {
 type Examiner struct {
 	Cluster       Cluster
 	Observed      func(taskID string) peers.Verdict
-	FilterProblem func() string                           // of this node; may be nil
+	FilterProblem func() string                           // of this node
 	Containers    interface{ List() []executor.Snapshot } // of this node
-	Disks         func() []diskspace.Disk                 // of this node; may be nil
-	IgnoredLabels func(labels map[string]string) []string // may be nil
+	Disks         func() []diskspace.Disk                 // of this node
+	IgnoredLabels func(labels map[string]string) []string
 	VirtualIPs    func() func(*api.Service) []swarm.EndpointVirtualIP
 	Log           *slog.Logger
 }

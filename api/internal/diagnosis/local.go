@@ -59,7 +59,7 @@ func (x Examiner) heard(now time.Time) time.Time {
 }
 
 // Local returns the status of this node's own tasks, of the services with the given names or IDs, or of all. host
-// is the node's name, and evidence may be nil.
+// is the node's name.
 func (x Examiner) Local(ctx context.Context, host string, evidence func(context.Context, []string) map[string]healthcheck.Evidence, names ...string) (satl.Status, error) {
 	now, id := time.Now(), x.Cluster.NodeID()
 	s := satl.Status{At: now, Node: host, Leaderless: x.heard(now), Local: true, Services: []satl.Diagnosis{}}
@@ -83,9 +83,7 @@ func (x Examiner) Local(ctx context.Context, host string, evidence func(context.
 		for _, t := range Suspects(in) {
 			ids = append(ids, t.ID)
 		}
-		if evidence != nil {
-			in.Evidence = evidence(ctx, ids)
-		}
+		in.Evidence = evidence(ctx, ids)
 		s.Services = append(s.Services, Of(in))
 	}
 	slices.SortFunc(s.Services, worstFirst)

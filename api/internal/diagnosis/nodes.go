@@ -92,7 +92,7 @@ func shuttingDown(n *api.Node, _ time.Time) []satl.NodeFault {
 // ignoredRules says why a node's packet filter ignores its rules.
 func (x Examiner) ignoredRules(n *api.Node, _ time.Time) []satl.NodeFault {
 	problem := swarmspec.EngineLabel(n, platform.FilterLabel)
-	if n.ID == x.Cluster.NodeID() && x.FilterProblem != nil {
+	if n.ID == x.Cluster.NodeID() {
 		problem = cmp.Or(x.FilterProblem(), problem)
 	}
 	if problem == "" || swarmspec.ShutsDown(n) {
@@ -108,7 +108,7 @@ func (x Examiner) ignoredRules(n *api.Node, _ time.Time) []satl.NodeFault {
 // shortDisks returns full disks as problems, and those that are almost full as warnings.
 func (x Examiner) shortDisks(n *api.Node, _ time.Time) (faults []satl.NodeFault) {
 	disks := diskspace.Decode(swarmspec.EngineLabel(n, diskspace.Label))
-	if n.ID == x.Cluster.NodeID() && x.Disks != nil { // a full disk cannot store the label
+	if n.ID == x.Cluster.NodeID() { // a full disk cannot store the label
 		disks = x.Disks()
 	}
 	for _, d := range disks {

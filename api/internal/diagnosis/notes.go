@@ -91,7 +91,7 @@ func (in Input) notes(d satl.Diagnosis) (notes []satl.Note) {
 // ignoredLabels returns the warnings about the labels of a service and of its containers.
 func (x Examiner) ignoredLabels(s *api.Service) []string {
 	c := s.Spec.Task.GetContainer()
-	if c == nil || x.IgnoredLabels == nil {
+	if c == nil {
 		return nil
 	}
 	return slices.Concat(x.IgnoredLabels(s.Spec.Annotations.Labels), x.IgnoredLabels(c.Labels))

@@ -114,9 +114,6 @@ func (h *Handler) collectProbes(out chan<- prometheus.Metric) {
 }
 
 func (h *Handler) collectDisks(out chan<- prometheus.Metric) {
-	if h.Examiner.Disks == nil {
-		return
-	}
 	for _, d := range h.Examiner.Disks() {
 		out <- prometheus.MustNewConstMetric(diskSize, prometheus.GaugeValue, float64(d.Size), d.Volume)
 		out <- prometheus.MustNewConstMetric(diskFree, prometheus.GaugeValue, float64(d.Free), d.Volume)

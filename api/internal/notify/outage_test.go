@@ -16,6 +16,7 @@ import (
 	"satld/api/satl"
 	"satld/cluster"
 	"satld/cluster/peers"
+	"satld/internal/model/diskspace"
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
 )
@@ -25,7 +26,10 @@ func (r *rig) FailureReports(string) ([]cluster.FailureReport, error) { return n
 // withDiagnosis runs a test in which the status comes from the store.
 func withDiagnosis(t *testing.T, test func(r *rig)) {
 	withRig(t, func(r *rig) {
-		r.examiner = &diagnosis.Examiner{Cluster: r, Log: r.n.Log, Observed: func(string) (v peers.Verdict) { return v }}
+		r.examiner = &diagnosis.Examiner{
+			Cluster: r, Log: r.n.Log, Observed: func(string) (v peers.Verdict) { return v }, FilterProblem: func() string { return "" },
+			Disks: func() []diskspace.Disk { return nil }, IgnoredLabels: func(map[string]string) []string { return nil },
+		}
 		r.start()
 		test(r)
 	})

@@ -111,7 +111,10 @@ func (d *daemon) open(ctx context.Context) (err error) {
 	}
 	d.bridges = networkops.New(d.node, networks, d.exec, network.DefaultName, log)
 	d.changes = &storeevents.Watcher{Cluster: d.node, Events: events, Log: log}
-	d.apps = apps.New(apps.Options{List: apps.FromNode(d.exec.List), OnPass: d.exec.SetAppHealth, Logger: log})
+	d.apps = apps.New(apps.Options{
+		List: apps.FromNode(d.exec.List), OnPass: d.exec.SetAppHealth, Logger: log,
+		Declared: func() map[string]apps.Declared { return nil }, OutOfService: func() string { return "" },
+	})
 	d.api = api.New(api.Config{
 		NetworkOps: d.bridges, VolumeOps: &volumeops.Operator{Cluster: d.node, CopyImage: imagecopy.New(d.node, log).Copy},
 		VolumeCatalog: &volumeops.Catalog{Cluster: d.node, Volumes: measuredVolumes{d.volumes, d.m}, Containers: d.exec, NodeName: name, Log: log},
