@@ -21,7 +21,7 @@ import (
 	"satld/network/wireguard"
 )
 
-// Config configures a Node. Executor, Traffic, Health, StateDir and ListenAddr are required.
+// Config configures a Node. Executor, Traffic, Health, NodeAPI, CopyImage, StateDir and ListenAddr are required.
 type Config struct {
 	StateDir   string // the caller holds LockState on it
 	ListenAddr string // host:port for other nodes; the system chooses a port in place of 0
@@ -40,9 +40,9 @@ type Config struct {
 	// value to encode as JSON. See Node.AskHealth.
 	Health  func(serviceID string) any
 	Volumes Volumes // nil: this node reports no volumes
-	// NodeAPI serves the requests that managers send with Node.NodeClient. It may be nil.
+	// NodeAPI serves the requests that managers send with Node.NodeClient.
 	NodeAPI http.Handler
-	// CopyImage copies an image to a node from another one that has it, on the leader. It may be nil.
+	// CopyImage copies an image to a node from another one that has it, on the leader.
 	CopyImage func(ctx context.Context, nodeID, ref string) error
 	// OverlayPool is the range for the subnets of overlay networks that request none, unless
 	// the cluster has its own. It may contain the nodes' network pools, which are left out. The

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -215,6 +216,12 @@ func open(t testing.TB, cfg Config) (*Node, error) {
 	}
 	if cfg.Health == nil {
 		cfg.Health = func(string) any { return nil }
+	}
+	if cfg.NodeAPI == nil {
+		cfg.NodeAPI = http.NotFoundHandler()
+	}
+	if cfg.CopyImage == nil {
+		cfg.CopyImage = func(context.Context, string, string) error { return errors.ErrUnsupported }
 	}
 	return Open(t.Context(), cfg)
 }

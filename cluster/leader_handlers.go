@@ -200,9 +200,6 @@ func (h *leaderHandlers) fetchImage(ctx context.Context, caller, ref string) err
 	if !needsImage(h.store, caller, ref) {
 		return status.Errorf(codes.PermissionDenied, "no task on node %s needs image %s", caller, ref)
 	}
-	if h.copyImage == nil {
-		return status.Error(codes.Unimplemented, "the leader copies no images")
-	}
 	return h.copyImage(ctx, caller, ref)
 }
 

@@ -57,8 +57,8 @@ type change struct {
 // Open opens the node in cfg.StateDir, or creates a new one there. The
 // caller must then call Run or Close.
 func Open(ctx context.Context, cfg Config) (*Node, error) {
-	if cfg.Executor == nil || cfg.Traffic == nil || cfg.Health == nil || cfg.StateDir == "" || cfg.ListenAddr == "" {
-		return nil, errors.New("cluster: Executor, Traffic, Health, StateDir and ListenAddr are required")
+	if cfg.Executor == nil || cfg.Traffic == nil || cfg.Health == nil || cfg.NodeAPI == nil || cfg.CopyImage == nil || cfg.StateDir == "" || cfg.ListenAddr == "" {
+		return nil, errors.New("cluster: Executor, Traffic, Health, NodeAPI, CopyImage, StateDir and ListenAddr are required")
 	}
 	cfg.paths = new(peertraffic.PathMemory)
 	cfg.reports = peers.NewReportSequence(swarmid.NewID())

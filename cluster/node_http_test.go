@@ -171,38 +171,31 @@ func TestNodeHTTP(t *testing.T) {
 	})
 }
 
-// TestNodeHTTPRefusals checks the errors for a worker, an unknown node, a former manager, and a node
-// without the API.
+// TestNodeHTTPRefusals checks the errors for a worker, an unknown node and a former manager.
 func TestNodeHTTPRefusals(t *testing.T) {
 	t.Parallel()
 	manager, _ := nodeWithAPI(t, "manager")
-	older := startNode(t, stateDir(t), newFake(), nil)
-	join(t, older, manager, api.NodeRoleWorker)
+	worker := startNode(t, stateDir(t), newFake(), nil)
+	join(t, worker, manager, api.NodeRoleWorker)
 	if _, err := manager.NodeClient("unknown"); !errdefs.IsNotFound(err) {
 		t.Errorf("an unknown node: %v", err)
 	}
 	eventually(t, 10*time.Second, "the manager knows the worker's address", func() string {
-		if _, err := manager.NodeClient(older.NodeID()); err != nil {
+		if _, err := manager.NodeClient(worker.NodeID()); err != nil {
 			return err.Error()
 		}
 		return ""
 	})
-	if resp, err := request(t, manager, older.NodeID(), "/name", nil); err == nil {
-		resp.Body.Close()
-		t.Errorf("a node without the API answers %s", resp.Status)
-	} else if !strings.Contains(err.Error(), "serves no API") {
-		t.Errorf("a node without the API: %v", err)
-	}
-	if _, err := older.NodeClient(manager.NodeID()); !errdefs.IsNotFound(err) {
+	if _, err := worker.NodeClient(manager.NodeID()); !errdefs.IsNotFound(err) {
 		t.Errorf("a worker: %v", err)
 	}
 	// It cannot connect either if it knows the address.
-	client := rpc.NewHTTP(older.NodeID(), older.m().conns, func(string) (string, error) { return manager.AdvertiseAddr(), nil }, nil, testLogger())
+	client := rpc.NewHTTP(worker.NodeID(), worker.m().conns, func(string) (string, error) { return manager.AdvertiseAddr(), nil }, http.NotFoundHandler(), testLogger())
 	defer client.Close()
 	if _, err := client.Client(manager.NodeID()).Get("http://any/name"); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("a worker that connects: %v", err)
 	}
-	for _, at := range []*running{manager, older} {
+	for _, at := range []*running{manager, worker} {
 		former := callerAt(t, at, issue(t, manager, "former", ca.ManagerRole, time.Hour))
 		eventually(t, 10*time.Second, "a former manager is refused", func() string { // a new worker does not know the managers yet
 			if slices.Contains(former.accepted(), "http") {

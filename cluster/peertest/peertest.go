@@ -8,6 +8,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"net/http"
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/swarmkit/v2/ca"
@@ -54,9 +55,9 @@ func (w Worker) Run(ctx context.Context) error {
 		Conns: conns, Sockets: calls.Sockets, Remotes: w.Directories, Managers: func() []string { return []string{w.Manager} }, Store: empty, Log: w.Log,
 	})
 	exchange.Register(calls.Handlers)
-	http := rpc.NewHTTP(self, conns, func(string) (string, error) { return "", errdefs.ErrNotFound }, nil, w.Log)
-	defer http.Close()
-	servers := rpc.NewServers(calls, nil, http, rpc.AppliedIndex{}, w.Log)
+	nodeAPI := rpc.NewHTTP(self, conns, func(string) (string, error) { return "", errdefs.ErrNotFound }, http.NotFoundHandler(), w.Log)
+	defer nodeAPI.Close()
+	servers := rpc.NewServers(calls, nil, nodeAPI, rpc.AppliedIndex{}, w.Log)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return servers.Run(ctx, w.Listener) })
 	g.Go(func() error { return exchange.Run(ctx, nil) })

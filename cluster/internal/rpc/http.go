@@ -52,7 +52,7 @@ type HTTP struct {
 	self      string
 	conns     *Conns
 	addrOf    func(nodeID string) (string, error)
-	api       http.Handler   // nil: other nodes are refused
+	api       http.Handler
 	accepted  *pipe.Listener // leads to the server
 	log       *slog.Logger
 	transport *http.Transport
@@ -88,9 +88,6 @@ func (h *HTTP) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	if nodeID == h.self {
-		if h.api == nil {
-			return nil, errNoNodeAPI
-		}
 		return h.accepted.Dial(ctx, "")
 	}
 	if addr, err = h.addrOf(nodeID); err != nil {
@@ -135,13 +132,8 @@ func openHTTP(ctx, streamCtx context.Context, cancel func(), conn *grpc.ClientCo
 	return stream, err
 }
 
-var errNoNodeAPI = status.Error(codes.Unimplemented, "this node serves no API to others")
-
 // serve accepts a connection that a manager opened, and returns when it ends.
 func (h *HTTP) serve(stream grpc.ServerStream) error {
-	if h.api == nil {
-		return errNoNodeAPI
-	}
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
 	far, err := h.accepted.Dial(ctx, "")

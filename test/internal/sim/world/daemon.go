@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"satld/api"
 	"satld/api/apps"
@@ -105,6 +107,9 @@ func (d *daemon) open(ctx context.Context) (err error) {
 		Health:  func(serviceID string) any { return d.api.LocalHealth(serviceID) },
 		NodeAPI: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { d.api.NodeAPI().ServeHTTP(w, r) }),
 		Overlay: func(id string) bool { return networks.named(id).Overlay },
+		CopyImage: func(context.Context, string, string) error {
+			return status.Error(codes.Unimplemented, "the leader copies no images")
+		},
 	})
 	if err != nil {
 		return err
