@@ -4,4 +4,4 @@ package shim
 
 import "errors"
 
-func setInJail(int, string) error { return errors.New("jails do not exist on Linux") }
+func tuneJail(int) error { return errors.New("jails do not exist on Linux") }

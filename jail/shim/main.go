@@ -25,12 +25,9 @@ import (
 // it listens, or else the error.
 const ReadyEnv = "SATL_SHIM_READY_FD"
 
-// With InJailFlag the command enters a jail, tunes its network stack or sets the sysctl(3) of SetFlag, and
-// ends. This needs a separate process, because a process cannot leave a jail.
-const (
-	InJailFlag = "--in-jail"
-	SetFlag    = "--set"
-)
+// InJailFlag makes the command enter a jail, tune its network stack and end. This needs a separate
+// process, because a process cannot leave a jail.
+const InJailFlag = "--in-jail"
 
 // Main implements `satld shim --state-dir DIR`. It returns when the shim has ended. Either guest may be nil.
 // The second one forwards published ports. While it is busy, the shim stays when a daemon asks it to end,
@@ -40,12 +37,11 @@ func Main(ctx context.Context, args []string, guest, ports Guest) error {
 	dir := fs.String("state-dir", "", "state directory of the containers")
 	generation := fs.String(strings.TrimPrefix(GenerationFlag, "--"), "", "name that distinguishes this shim from others in the state directory")
 	jid := fs.Int(strings.TrimPrefix(InJailFlag, "--"), 0, "enter this jail instead of running the shim")
-	setting := fs.String(strings.TrimPrefix(SetFlag, "--"), "", "in the jail, set `NAME=NUMBER` by sysctl")
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
 	if *jid > 0 {
-		return setInJail(*jid, *setting)
+		return tuneJail(*jid)
 	}
 	if *dir == "" || fs.NArg() > 0 || strings.Contains(*generation, "/") {
 		return errors.New("usage: shim --state-dir DIR [--generation NAME]")

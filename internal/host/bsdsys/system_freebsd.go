@@ -32,8 +32,8 @@ func (kernel) Text(_ context.Context, oid string) (string, error) {
 	return unix.ByteSliceToString(raw), err
 }
 
-// SetNumber sets a sysctl of the type int, for the jail of the calling thread.
-func SetNumber(oid string, value int32) error {
+// setNumber sets a sysctl of the type int, for the jail of the calling thread.
+func setNumber(oid string, value int32) error {
 	return setSysctl(oid, binary.NativeEndian.AppendUint32(nil, uint32(value))) //nolint:gosec // keeps its bits
 }
 
