@@ -17,6 +17,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/internal/host/oom"
+	"satld/internal/model/resources"
 	"satld/jail"
 )
 
@@ -44,7 +45,7 @@ type fakeRuntime struct {
 	files       []jail.File          // files of the last created container
 	dyingUntil  map[string]time.Time // when a deleted jail finishes dying, by name
 	dyingTime   time.Duration        // how long a jail takes to vanish after Delete
-	updated     *jail.Limits         // of the last call of Update
+	updated     *resources.Limits    // of the last call of Update
 	updateErr   error
 	usage       container.StatsResponse
 	killed      func() bool // whether the daemon has been killed before this pause or resume

@@ -12,6 +12,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/internal/host/platform"
+	"satld/internal/model/resources"
 	"satld/jail"
 )
 
@@ -98,7 +99,7 @@ func TestSharing(t *testing.T) {
 	}
 }
 
-func (f *fakeRuntime) Update(_ context.Context, _ string, l jail.Limits) error {
+func (f *fakeRuntime) Update(_ context.Context, _ string, l resources.Limits) error {
 	if f.updateErr == nil {
 		f.updated = &l
 	}

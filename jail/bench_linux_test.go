@@ -49,7 +49,7 @@ func BenchmarkProbe(b *testing.B) {
 	n.start(s)
 	b.Run("satl-init", func(b *testing.B) {
 		measure(b, func() {
-			if code, err := n.RunProbe(context.Background(), s.ID, []string{"/bin/true"}, io.Discard, nil); code != 0 || err != nil {
+			if code, err := n.RunProbe(context.Background(), s.ID, []string{"/bin/true"}, io.Discard, func() {}); code != 0 || err != nil {
 				b.Fatal(code, err)
 			}
 		})

@@ -19,6 +19,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"satld/internal/model/resources"
 	"satld/jail/internal/runc"
 	"satld/jail/shim"
 	"satld/test/testutil"
@@ -175,7 +176,7 @@ func TestPidsLimitAndList(t *testing.T) {
 	}
 	// With cgroup v2, this leaves room for satl-init, but not for its threads.
 	for _, room := range []int64{2, runc.ProbePids} {
-		if err := n.Update(context.Background(), s.ID, Limits{Pids: limit + room}); err != nil {
+		if err := n.Update(context.Background(), s.ID, resources.Limits{Pids: limit + room}); err != nil {
 			t.Fatal(err)
 		}
 		_, _, _, err := n.probe(s.ID, patience, "true")
@@ -327,7 +328,7 @@ func TestNetworks(t *testing.T) {
 	s.NetNS = "/var/run/netns/" + name
 	n.start(s)
 	var inside strings.Builder
-	if code, err := n.RunProbe(context.Background(), s.ID, []string{"busybox", "readlink", "/proc/self/ns/net"}, &inside, nil); code != 0 || err != nil {
+	if code, err := n.RunProbe(context.Background(), s.ID, []string{"busybox", "readlink", "/proc/self/ns/net"}, &inside, func() {}); code != 0 || err != nil {
 		t.Fatal(code, err)
 	}
 	st, _ := os.Stat("/var/run/netns/" + name)

@@ -37,7 +37,7 @@ func (e *exits) Wait(ctx context.Context, id string) (Exit, error) {
 	defer stop()
 	for missing := 0; ; {
 		if exit, ok, err := e.dir.ReadExit(id); ok || err != nil {
-			return Exit{Code: exit.Code, At: exit.At, OOMKilled: exit.OOMKilled, Kills: exit.Kills}, err
+			return exit, err
 		}
 		if err := e.dir.Exists(id); err != nil {
 			return Exit{}, err

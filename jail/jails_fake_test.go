@@ -25,6 +25,7 @@ import (
 
 	"satld/internal/host/atomicfile"
 	"satld/internal/host/finding"
+	"satld/internal/model/resources"
 	"satld/test/fakefreebsd"
 	"satld/test/fakefreebsd/world"
 	"satld/test/testutil"
@@ -328,7 +329,7 @@ func TestJailUsage(t *testing.T) {
 		u.Networks["eth0"] != (container.NetworkStats{RxBytes: 400, RxPackets: 1, RxErrors: 2, RxDropped: 3, TxBytes: 700, TxPackets: 5, TxErrors: 6}) {
 		t.Errorf("%+v, %v", u, err)
 	}
-	if err := n.Update(t.Context(), s.ID, Limits{CPUQuota: 5000, CPUPeriod: 10000, CPUs: "0-1"}); err != nil {
+	if err := n.Update(t.Context(), s.ID, resources.Limits{CPUQuota: 5000, CPUPeriod: 10000, CPUs: "0-1"}); err != nil {
 		t.Fatal(err)
 	}
 	if got, want := n.fake().World().Rctl, []string{"jail:" + s.ID + ":pcpu:deny=50"}; !slices.Equal(got, want) {
@@ -337,7 +338,7 @@ func TestJailUsage(t *testing.T) {
 	if calls := n.fake().CallsOf("cpuset"); len(calls) != 2 {
 		t.Errorf("cpuset was called %d times, want 2", len(calls))
 	}
-	if err := n.Update(t.Context(), s.ID, Limits{CPUShares: 5}); !errdefs.IsNotImplemented(err) {
+	if err := n.Update(t.Context(), s.ID, resources.Limits{CPUShares: 5}); !errdefs.IsNotImplemented(err) {
 		t.Errorf("CPU shares: %v", err)
 	}
 }

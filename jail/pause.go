@@ -17,9 +17,6 @@ const freezeTries = 5
 // Pause implements Runtime. It kills probes in progress first, because frozen processes cannot
 // be killed. If it fails, it thaws what a killed runc has frozen.
 func (m *Manager) Pause(ctx context.Context, id string) error {
-	if err := oci.CheckID(id); err != nil {
-		return err
-	}
 	unlock, err := m.lock(ctx, id)
 	if err != nil {
 		return err

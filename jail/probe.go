@@ -43,9 +43,6 @@ func (ps *probes) RunProbe(kill context.Context, id string, argv []string, out i
 	if err := ps.guard.check(id); err != nil {
 		return -1, err
 	}
-	if started == nil {
-		started = func() {}
-	}
 	code, err := ps.runner.Run(kill, id, argv, out, started)
 	return code, program.Mask(err, argv)
 }

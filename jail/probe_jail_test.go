@@ -100,7 +100,7 @@ func TestJailProbeGiantOutput(t *testing.T) { // case probe-4
 	s := n.spec(noReaper)
 	n.start(s)
 	w := &counter{}
-	code, err := n.RunProbe(context.Background(), s.ID, []string{"sh", "-c", "dd if=/dev/zero bs=1000000 count=20 2>/dev/null; exit 1"}, w, nil)
+	code, err := n.RunProbe(context.Background(), s.ID, []string{"sh", "-c", "dd if=/dev/zero bs=1000000 count=20 2>/dev/null; exit 1"}, w, func() {})
 	if err != nil || code != 1 || w.n != 20_000_000 {
 		t.Fatalf("%d, %v, %d bytes", code, err, w.n)
 	}
@@ -188,7 +188,7 @@ func TestJailProbeWhileContainerEnds(t *testing.T) {
 		t.Error("the probe outlived the container")
 		<-done
 	}
-	if _, err := n.RunProbe(context.Background(), s.ID, []string{"true"}, &bytes.Buffer{}, nil); err == nil {
+	if _, err := n.RunProbe(context.Background(), s.ID, []string{"true"}, &bytes.Buffer{}, func() {}); err == nil {
 		t.Error("a probe ran in a deleted container")
 	}
 }
@@ -219,7 +219,7 @@ func TestJailProbesInParallel(t *testing.T) {
 		wg.Go(func() {
 			var b bytes.Buffer
 			want := fmt.Sprintf("%d\n", i)
-			code, err := n.RunProbe(context.Background(), s.ID, []string{"sh", "-c", fmt.Sprintf("echo %d; (setsid sleep 600 &); sleep 0.1; exit %d", i, i)}, &b, nil)
+			code, err := n.RunProbe(context.Background(), s.ID, []string{"sh", "-c", fmt.Sprintf("echo %d; (setsid sleep 600 &); sleep 0.1; exit %d", i, i)}, &b, func() {})
 			if err != nil || code != i || b.String() != want {
 				t.Errorf("probe %d: %d, %v, %q", i, code, err, b.String())
 			}
@@ -266,7 +266,7 @@ func TestJailProbeNeedsNoDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	code, err := n.RunProbe(t.Context(), s.ID, []string{"sh", "-c", `read line; echo "$? [$line] ${#LARGE}"`}, &out, nil)
+	code, err := n.RunProbe(t.Context(), s.ID, []string{"sh", "-c", `read line; echo "$? [$line] ${#LARGE}"`}, &out, func() {})
 	if want := "1 [] 100000\n"; code != 0 || err != nil || out.String() != want {
 		t.Errorf("exit code %d, %v, output %.80q, want %q", code, err, out.String(), want)
 	}

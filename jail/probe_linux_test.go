@@ -176,7 +176,7 @@ func TestProbeGiantOutput(t *testing.T) { // case probe-4
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	w := &counter{}
-	code, err := n.RunProbe(context.Background(), s.ID, []string{"sh", "-c", "dd if=/dev/zero bs=1000000 count=300 2>/dev/null; exit 1"}, w, nil)
+	code, err := n.RunProbe(context.Background(), s.ID, []string{"sh", "-c", "dd if=/dev/zero bs=1000000 count=300 2>/dev/null; exit 1"}, w, func() {})
 	runtime.ReadMemStats(&after)
 	if err != nil || code != 1 || w.n != 300_000_000 {
 		t.Fatalf("%d, %v, %d bytes", code, err, w.n)
@@ -250,7 +250,7 @@ func TestProbeHasUsualTimerSlack(t *testing.T) {
 	s := n.spec(noReaper)
 	n.start(s)
 	var out bytes.Buffer
-	code, err := n.RunProbe(t.Context(), s.ID, []string{"cat", "/proc/self/timerslack_ns"}, &out, nil)
+	code, err := n.RunProbe(t.Context(), s.ID, []string{"cat", "/proc/self/timerslack_ns"}, &out, func() {})
 	if code != 0 || err != nil || out.String() != "50000\n" {
 		t.Errorf("%d, %v: %q", code, err, &out)
 	}
@@ -358,7 +358,7 @@ func TestProbesInParallel(t *testing.T) {
 		wg.Go(func() {
 			var b bytes.Buffer
 			want := fmt.Sprintf("%d\n", i)
-			code, err := n.RunProbe(context.Background(), s.ID, []string{"echo", fmt.Sprint(i)}, &b, nil)
+			code, err := n.RunProbe(context.Background(), s.ID, []string{"echo", fmt.Sprint(i)}, &b, func() {})
 			if err != nil || code != 0 || b.String() != want {
 				t.Errorf("probe %d: %d, %v, %q", i, code, err, b.String())
 			}

@@ -16,16 +16,12 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
-	"satld/internal/host/oom"
+	"satld/internal/model/resources"
+	"satld/jail/shim"
 )
 
 // Exit is how a container's first process ended.
-type Exit struct {
-	Code      int // 0-255; 128+signal if a signal killed it; -1 if the status is lost
-	At        time.Time
-	OOMKilled bool
-	Kills     oom.Kills // the details of OOMKilled, if they are known
-}
+type Exit = shim.Exit
 
 // OutputFrom is a place in a container's output.
 type OutputFrom int
@@ -86,7 +82,7 @@ type Runtime interface {
 	// Logs calls each for every selected line in order.
 	Logs(ctx context.Context, id string, q LogQuery, each func(LogLine) error) error
 	// Update replaces the limits of a running container.
-	Update(ctx context.Context, id string, l Limits) error
+	Update(ctx context.Context, id string, l resources.Limits) error
 	// Usage returns what a running container has used, in the form of Docker's API. It leaves
 	// out the names and the earlier reading.
 	Usage(ctx context.Context, id string) (container.StatsResponse, error)

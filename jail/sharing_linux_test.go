@@ -13,6 +13,7 @@ import (
 	"github.com/containerd/errdefs"
 	"golang.org/x/sys/unix"
 
+	"satld/internal/model/resources"
 	"satld/jail/internal/runc"
 )
 
@@ -132,7 +133,7 @@ func TestUpdateAndUsage(t *testing.T) {
 	s := n.spec("exec sleep 1000")
 	s.MemoryBytes, s.MemorySwap, s.CgroupParent = 64<<20, -1, "/satl-test-parent"
 	n.start(s)
-	for _, l := range []Limits{
+	for _, l := range []resources.Limits{
 		{MemoryBytes: 32 << 20, MemorySwap: 64 << 20, Pids: 50, NanoCPUs: 5e8}, {MemoryBytes: 48 << 20, MemorySwap: -1, Pids: -1},
 	} {
 		if err := n.Update(t.Context(), s.ID, l); err != nil {
@@ -144,7 +145,7 @@ func TestUpdateAndUsage(t *testing.T) {
 			t.Errorf("after %+v: %+v, %v", l, u, err)
 		}
 	}
-	err := n.Update(t.Context(), s.ID, Limits{CPUs: "99999"})
+	err := n.Update(t.Context(), s.ID, resources.Limits{CPUs: "99999"})
 	if want := "change the limits of container " + s.ID + `: failed to write "99999"`; err == nil || !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("an impossible limit: %v, want %s", err, want)
 	}
@@ -154,7 +155,7 @@ func TestUpdateAndUsage(t *testing.T) {
 	if _, err := n.Usage(t.Context(), s.ID); !errdefs.IsConflict(err) {
 		t.Errorf("usage of an ended container: %v", err)
 	}
-	if err := n.Update(t.Context(), s.ID, Limits{}); !errdefs.IsConflict(err) {
+	if err := n.Update(t.Context(), s.ID, resources.Limits{}); !errdefs.IsConflict(err) {
 		t.Errorf("update of an ended container: %v", err)
 	}
 	runc.RemoveParents("/satl-test-parent")

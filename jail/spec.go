@@ -3,13 +3,12 @@
 package jail
 
 import (
-	"satld/internal/model/resources"
 	"satld/jail/internal/oci"
 	"satld/jail/internal/ocijail"
 	"satld/jail/internal/runc"
 )
 
-// These types are defined where the runtimes can import them, and Limits and its parts where the client can.
+// These types are defined where the runtimes can import them.
 type (
 	// Spec describes a container.
 	Spec = oci.Spec
@@ -33,12 +32,6 @@ type (
 	Namespace = oci.Namespace
 	// StartError is the error of a command that could not be started in a container.
 	StartError = oci.StartError
-	// Limits is [resources.Limits].
-	Limits = resources.Limits
-	// BlockIO is [resources.BlockIO].
-	BlockIO = resources.BlockIO
-	// DeviceRate is [resources.DeviceRate].
-	DeviceRate = resources.DeviceRate
 )
 
 // MaskedPaths and ReadonlyPaths are the defaults of a container, the same as Docker's.

@@ -10,11 +10,12 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/internal/host/cpuwait"
+	"satld/internal/model/resources"
 	"satld/jail/internal/oci"
 )
 
 // Update implements Runtime.
-func (m *Manager) Update(ctx context.Context, id string, l Limits) error {
+func (m *Manager) Update(ctx context.Context, id string, l resources.Limits) error {
 	unlock, err := m.lock(ctx, id)
 	if err != nil {
 		return err

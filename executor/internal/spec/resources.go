@@ -11,20 +11,21 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/host/platform"
+	"satld/internal/model/resources"
 	"satld/internal/model/taskopts"
 	"satld/internal/util/fault"
 	"satld/jail"
 )
 
 // Limits translates the limits of a container for the runtime.
-func Limits(r container.Resources) jail.Limits {
-	l := jail.Limits{
+func Limits(r container.Resources) resources.Limits {
+	l := resources.Limits{
 		MemoryBytes: r.Memory, MemoryReservation: r.MemoryReservation, MemorySwap: r.MemorySwap,
 		OOMKillDisable: r.OomKillDisable != nil && *r.OomKillDisable,
 		NanoCPUs:       r.NanoCPUs, CPUShares: uint64(max(0, r.CPUShares)), CPUPeriod: uint64(max(0, r.CPUPeriod)), CPUQuota: r.CPUQuota,
 		RealtimePeriod: uint64(max(0, r.CPURealtimePeriod)), RealtimeRuntime: r.CPURealtimeRuntime,
 		CPUs: r.CpusetCpus, MemoryNodes: r.CpusetMems,
-		BlockIO: jail.BlockIO{
+		BlockIO: resources.BlockIO{
 			Weight:    r.BlkioWeight,
 			ReadBytes: deviceRates(r.BlkioDeviceReadBps), WriteBytes: deviceRates(r.BlkioDeviceWriteBps),
 			ReadOps: deviceRates(r.BlkioDeviceReadIOps), WriteOps: deviceRates(r.BlkioDeviceWriteIOps),
@@ -34,7 +35,7 @@ func Limits(r container.Resources) jail.Limits {
 		l.Swappiness = new(uint64(*s))
 	}
 	for _, w := range r.BlkioWeightDevice {
-		l.BlockIO.DeviceWeights = append(l.BlockIO.DeviceWeights, jail.DeviceRate{Path: w.Path, Rate: uint64(w.Weight)})
+		l.BlockIO.DeviceWeights = append(l.BlockIO.DeviceWeights, resources.DeviceRate{Path: w.Path, Rate: uint64(w.Weight)})
 	}
 	if p := r.PidsLimit; p != nil && *p > 0 {
 		l.Pids = *p
@@ -44,9 +45,9 @@ func Limits(r container.Resources) jail.Limits {
 	return l
 }
 
-func deviceRates(list []*blkiodev.ThrottleDevice) (out []jail.DeviceRate) {
+func deviceRates(list []*blkiodev.ThrottleDevice) (out []resources.DeviceRate) {
 	for _, d := range list {
-		out = append(out, jail.DeviceRate{Path: d.Path, Rate: d.Rate})
+		out = append(out, resources.DeviceRate{Path: d.Path, Rate: d.Rate})
 	}
 	return out
 }
@@ -121,7 +122,7 @@ func SetTaskLimits(r *container.Resources, t *api.Task) {
 }
 
 // ChangedLimits returns the new limits for the runtime. On Linux, zero would leave an old one in place.
-func ChangedLimits(from, to container.Resources) jail.Limits {
+func ChangedLimits(from, to container.Resources) resources.Limits {
 	l := Limits(to)
 	if platform.OS != "linux" {
 		return l

@@ -13,6 +13,7 @@ import (
 	specs "github.com/opencontainers/runtime-spec/specs-go"
 
 	"satld/internal/host/finding"
+	"satld/internal/model/resources"
 	"satld/jail/internal/thaw"
 )
 
@@ -40,7 +41,7 @@ type Host interface {
 	// after a failure or a crash at any step.
 	CleanUp(ctx context.Context, id string) error
 	// Update replaces the limits of a running container.
-	Update(ctx context.Context, id string, l Limits) error
+	Update(ctx context.Context, id string, l resources.Limits) error
 	// Usage returns what a running container has used. pid is its first process.
 	Usage(ctx context.Context, id string, pid int) (container.StatsResponse, error)
 	// Pids returns the container's processes.

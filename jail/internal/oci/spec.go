@@ -48,7 +48,7 @@ type Spec struct {
 	Ulimits []Ulimit
 	Sysctls map[string]string
 	Init    bool // run the command under satl-init; not supported for jails
-	Limits
+	resources.Limits
 	Devices      []Device
 	DeviceRules  []string // access to more devices, as in the cgroup file devices.allow: "c 10:200 rwm"
 	CgroupParent string   // absolute path; "" is the parent of all containers of satld
@@ -154,11 +154,8 @@ type Sharing struct {
 type Namespace struct {
 	Host bool
 	Of   string // ID of the running container to which it belongs
-	path string // resolved from Of
+	Path string // its file, which ResolveSharing finds from Of
 }
-
-// NamespacePath returns the file of a namespace that another container has, after ResolveSharing.
-func NamespacePath(n Namespace) string { return n.path }
 
 // ExecSpec describes an `exec` in a running container.
 type ExecSpec struct {
@@ -173,9 +170,6 @@ type ExecSpec struct {
 	Stdout     io.Writer // nil discards; receives all output if TTY is set
 	Stderr     io.Writer // nil discards
 }
-
-// Limits is [resources.Limits].
-type Limits = resources.Limits
 
 // ParamLabel is the prefix of the container labels that set a jail's parameters, such
 // as satl.jail.allow.mlock=true.

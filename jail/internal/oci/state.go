@@ -143,7 +143,7 @@ func (d StateDir) ResolveSharing(spec *Spec) error {
 		if err != nil {
 			return err
 		}
-		ns.path = fmt.Sprintf("/proc/%d/ns/%s", pid, ns.file)
+		ns.Path = fmt.Sprintf("/proc/%d/ns/%s", pid, ns.file)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/containerd/errdefs"
 
+	"satld/internal/model/resources"
 	"satld/jail/internal/oci"
 	"satld/test/golden"
 )
@@ -151,15 +152,15 @@ func TestJailParams(t *testing.T) {
 }
 
 func TestLimitRules(t *testing.T) {
-	got := limitRules("abc-2", oci.Limits{MemoryBytes: 64 << 20, NanoCPUs: 1.5e9, Pids: 100})
+	got := limitRules("abc-2", resources.Limits{MemoryBytes: 64 << 20, NanoCPUs: 1.5e9, Pids: 100})
 	want := []string{"jail:abc-2:memoryuse:sigkill=67108864", "jail:abc-2:memoryuse:log=67108864", "jail:abc-2:pcpu:deny=150", "jail:abc-2:maxproc:deny=100"}
 	if !slices.Equal(got, want) {
 		t.Errorf("rules %q, want %q", got, want)
 	}
-	if got := limitRules("a", oci.Limits{NanoCPUs: 1}); !slices.Equal(got, []string{"jail:a:pcpu:deny=1"}) {
+	if got := limitRules("a", resources.Limits{NanoCPUs: 1}); !slices.Equal(got, []string{"jail:a:pcpu:deny=1"}) {
 		t.Errorf("rules for a tiny share of a CPU: %q", got)
 	}
-	if got := limitRules("a", oci.Limits{}); got != nil {
+	if got := limitRules("a", resources.Limits{}); got != nil {
 		t.Errorf("rules without limits: %q", got)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"satld/internal/host/bsdsys"
 	"satld/internal/host/command"
+	"satld/internal/model/resources"
 	"satld/internal/util/fault"
 	"satld/jail/internal/oci"
 )
@@ -20,7 +21,7 @@ import (
 // limitRules returns the rctl(8) rules for a container's limits. As in Docker, a process that
 // exceeds the memory limit is killed. The action "deny" would only page it out. pcpu is in
 // percent of one CPU.
-func limitRules(name string, l oci.Limits) (rules []string) {
+func limitRules(name string, l resources.Limits) (rules []string) {
 	add := func(resource, action string, amount int64) {
 		rules = append(rules, fmt.Sprintf("jail:%s:%s:%s=%d", name, resource, action, amount))
 	}
@@ -41,7 +42,7 @@ func limitRules(name string, l oci.Limits) (rules []string) {
 }
 
 // checkJailLimits returns an error for limits that neither rctl(8) nor cpuset(1) has.
-func checkJailLimits(l oci.Limits) error {
+func checkJailLimits(l resources.Limits) error {
 	asked := map[string]bool{
 		"memory reservations": l.MemoryReservation != 0, "swap limits": l.MemorySwap != 0 && l.MemorySwap != -1,
 		"memory swappiness": l.Swappiness != nil, "disabling the out-of-memory killer": l.OOMKillDisable,

@@ -16,7 +16,6 @@ import (
 	"satld/internal/host/bsdsys"
 	"satld/internal/model/resources"
 	"satld/internal/util/fault"
-	"satld/jail/internal/oci"
 )
 
 // clockStart is when this program started.
@@ -105,7 +104,7 @@ func parseInterfaces(out []byte) (map[string]container.NetworkStats, error) {
 }
 
 // Update implements oci.Host.
-func (h *freebsdHost) Update(ctx context.Context, id string, l oci.Limits) error {
+func (h *freebsdHost) Update(ctx context.Context, id string, l resources.Limits) error {
 	if err := checkJailLimits(l); err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // resources returns the limits for the runtime.
-func (r runc) resources(l oci.Limits) (*specs.LinuxResources, error) {
+func (r runc) resources(l resources.Limits) (*specs.LinuxResources, error) {
 	res := &specs.LinuxResources{Memory: memoryLimits(l, r.host.swapLimits), CPU: cpuLimits(l)}
 	if l.Pids != 0 {
 		res.Pids = &specs.LinuxPids{Limit: &l.Pids}
@@ -26,7 +26,7 @@ func (r runc) resources(l oci.Limits) (*specs.LinuxResources, error) {
 	return res, err
 }
 
-func memoryLimits(l oci.Limits, swapLimits bool) *specs.LinuxMemory {
+func memoryLimits(l resources.Limits, swapLimits bool) *specs.LinuxMemory {
 	m := specs.LinuxMemory{Limit: unlessZero(l.MemoryBytes), Reservation: unlessZero(l.MemoryReservation), Swappiness: l.Swappiness}
 	if swapLimits {
 		m.Swap = unlessZero(l.MemorySwap)
@@ -42,7 +42,7 @@ func memoryLimits(l oci.Limits, swapLimits bool) *specs.LinuxMemory {
 
 // cpuLimits returns the limits of CPU time. NanoCPUs means the kernel's default period, and at least
 // its minimum quota of 1 ms.
-func cpuLimits(l oci.Limits) *specs.LinuxCPU {
+func cpuLimits(l resources.Limits) *specs.LinuxCPU {
 	if l.NanoCPUs > 0 {
 		l.CPUPeriod = oci.DefaultPeriod
 		l.CPUQuota = max(l.NanoCPUs*int64(l.CPUPeriod)/1e9, 1000)

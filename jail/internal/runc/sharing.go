@@ -21,8 +21,8 @@ func namespaces(spec oci.Spec) []specs.LinuxNamespace {
 			ns = append(ns, specs.LinuxNamespace{Type: kind, Path: path})
 		}
 	}
-	add(specs.PIDNamespace, spec.PID.Host, oci.NamespacePath(spec.PID))
-	add(specs.IPCNamespace, spec.IPC.Host, oci.NamespacePath(spec.IPC))
+	add(specs.PIDNamespace, spec.PID.Host, spec.PID.Path)
+	add(specs.IPCNamespace, spec.IPC.Host, spec.IPC.Path)
 	add(specs.UTSNamespace, spec.HostUTS, "")
 	add(specs.MountNamespace, false, "")
 	add(specs.CgroupNamespace, spec.HostCgroups, "")

@@ -13,12 +13,13 @@ import (
 	"github.com/prometheus/procfs"
 
 	"satld/internal/host/command"
+	"satld/internal/model/resources"
 	"satld/jail/cgroup"
 	"satld/jail/internal/oci"
 )
 
 // Update implements oci.Host.
-func (h linuxHost) Update(ctx context.Context, id string, l oci.Limits) error {
+func (h linuxHost) Update(ctx context.Context, id string, l resources.Limits) error {
 	resources, err := h.driver.resources(l)
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 
 	"satld/internal/host/cpuwait"
 	"satld/internal/host/oom"
+	"satld/internal/model/resources"
 	"satld/jail"
 	"satld/test/internal/operator"
 	"satld/test/internal/schedule"
@@ -144,12 +145,12 @@ func (r fakeRuntime) List(context.Context) (ids []string, err error) {
 	return ids, err
 }
 
-func (fakeRuntime) Pause(context.Context, string) error               { return nil }
-func (fakeRuntime) Resume(context.Context, string) error              { return nil }
-func (fakeRuntime) Forget(context.Context, string) error              { return nil }
-func (fakeRuntime) ForgetLog(context.Context, string) error           { return nil }
-func (fakeRuntime) RunsLinux(context.Context) error                   { return nil }
-func (fakeRuntime) Update(context.Context, string, jail.Limits) error { return nil }
+func (fakeRuntime) Pause(context.Context, string) error                    { return nil }
+func (fakeRuntime) Resume(context.Context, string) error                   { return nil }
+func (fakeRuntime) Forget(context.Context, string) error                   { return nil }
+func (fakeRuntime) ForgetLog(context.Context, string) error                { return nil }
+func (fakeRuntime) RunsLinux(context.Context) error                        { return nil }
+func (fakeRuntime) Update(context.Context, string, resources.Limits) error { return nil }
 
 func (fakeRuntime) Usage(context.Context, string) (container.StatsResponse, error) {
 	return container.StatsResponse{}, nil
