@@ -81,6 +81,6 @@ func (t *Table) services() map[string]Availability {
 	if len(x.stale) > 0 {
 		x.stale = make(map[string]bool) // a cleared one would stay as slow to walk as at its largest
 	}
-	x.complete = !t.settling && loop.Closed(t.remoteKnown)
+	x.complete = loop.Closed(t.settled) && loop.Closed(t.remoteKnown)
 	return x.byName
 }

@@ -132,12 +132,9 @@ func (r *reconciler) next() time.Time {
 	if r.backoff > 0 {
 		return r.retryAt
 	}
-	first := r.auditAt
-	if r.reassertAt.Before(first) {
-		first = r.reassertAt
-	}
-	if r.cuts.backoff > 0 && r.cuts.running == nil && r.cuts.retryAt.Before(first) {
-		first = r.cuts.retryAt
+	first := loop.Earlier(r.auditAt, r.reassertAt)
+	if r.cuts.backoff > 0 && r.cuts.running == nil {
+		first = loop.Earlier(first, r.cuts.retryAt)
 	}
 	return first
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"satld/internal/model/condition"
+	"satld/internal/util/loop"
 	"satld/traffic/redirect"
 )
 
@@ -65,9 +66,7 @@ func hasProcess(r *record) bool { return r != nil && r.choice.Traffic != conditi
 // next returns when the first task is due, or limit if that is earlier.
 func (l losses) next(limit time.Time) time.Time {
 	for _, task := range l {
-		if task.due.Before(limit) {
-			limit = task.due
-		}
+		limit = loop.Earlier(limit, task.due)
 	}
 	return limit
 }

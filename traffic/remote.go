@@ -39,9 +39,7 @@ func (t *Table) UpdateRemote(changed []Backend, gone []string) {
 
 // setRemote puts the valid ones of backends, and removes the other IDs in next; the caller holds the lock.
 func (t *Table) setRemote(next map[string]*Backend, backends []Backend) {
-	if !loop.Closed(t.remoteKnown) {
-		close(t.remoteKnown)
-	}
+	loop.CloseOnce(t.remoteKnown)
 	for i, b := range backends {
 		if b.Check() == nil {
 			next[b.ContainerID] = &backends[i]

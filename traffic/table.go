@@ -93,7 +93,6 @@ type Table struct {
 	virtual      []netip.Addr         // the taken addresses that the packet filter may hold; sorted, and replaced at a change
 	claims       func() *claimView    // see forgetClaims
 	relays       map[netip.Addr]Relay // replaced at a change
-	settling     bool
 	catalogue    catalogue
 	availability serviceIndex
 	journal      journal
@@ -108,7 +107,7 @@ func New(cfg Config) *Table {
 	}
 	t := &Table{
 		cfg: cfg, log: cfg.Logger, metrics: newMetrics(cfg.Registerer),
-		nudge: make(chan struct{}, 1), settled: make(chan struct{}), settling: true,
+		nudge: make(chan struct{}, 1), settled: make(chan struct{}),
 		remoteKnown: make(chan struct{}), namesComplete: make(chan struct{}), withdrawal: make(chan struct{}, 1),
 		local: make(map[string]*record), remote: make(map[string]*record), changes: make(map[string]change), catalogue: newCatalogue(),
 		unpicked:     make(map[string]bool),
@@ -127,10 +126,7 @@ func New(cfg Config) *Table {
 func (t *Table) Settled() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.settling {
-		t.settling = false
-		close(t.settled)
-	}
+	loop.CloseOnce(t.settled)
 }
 
 // Nudge makes Run look at Config.Subnets again.
@@ -162,7 +158,7 @@ func (t *Table) Put(ctx context.Context, b Backend) error {
 	t.put(t.local, b, s)
 	t.repick()
 	served, serves := old != nil && old.choice.Serves(), t.local[b.ContainerID].choice.Serves()
-	gen, wait := t.changed(), serves && t.filtered(b) && !t.settling
+	gen, wait := t.changed(), serves && t.filtered(b) && loop.Closed(t.settled)
 	reclaimed := old == nil && t.taken(b)
 	if served && !serves {
 		loop.Nudge(t.withdrawal)
