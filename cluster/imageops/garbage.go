@@ -17,15 +17,15 @@ import (
 // Garbage returns the images that satld may delete by itself after a review, least recently used first. Those
 // of older revisions come last.
 func (o *Remover) Garbage(r imageuse.Review) []image.Image {
-	ledger, inUse := o.ledger(), Uses(o.Containers.List())
+	inUse := Uses(o.Containers.List())
 	list := o.Images.List()
 	parents := Parents(list)
 	list = slices.DeleteFunc(list, func(img image.Image) bool {
 		held := inUse[img.ID] > 0 || parents[img.ID] || img.UserTagged
-		return held || !ledger.Get(img.ID).Collectable(pullable(img), r, time.Now())
+		return held || !o.Ledger.Get(img.ID).Collectable(pullable(img), r, time.Now())
 	})
 	slices.SortFunc(list, func(a, b image.Image) int {
-		x, y := ledger.Get(a.ID), ledger.Get(b.ID)
+		x, y := o.Ledger.Get(a.ID), o.Ledger.Get(b.ID)
 		return cmp.Or(cmp.Compare(x.Need, y.Need), x.Used.Compare(y.Used), a.Created.Compare(b.Created))
 	})
 	return list
@@ -33,8 +33,7 @@ func (o *Remover) Garbage(r imageuse.Review) []image.Image {
 
 // Collect deletes an image that Garbage has returned, unless it has been claimed or used since.
 func (o *Remover) Collect(ctx context.Context, r imageuse.Review, img image.Image) error {
-	ledger := o.ledger()
-	defer ledger.Lock(img.ID)()
+	defer o.Ledger.Lock(img.ID)()
 	img, err := o.Images.Get(img.ID) // it may have got a tag
 	if errdefs.IsNotFound(err) {
 		return nil
@@ -42,7 +41,7 @@ func (o *Remover) Collect(ctx context.Context, r imageuse.Review, img image.Imag
 	if err != nil {
 		return err
 	}
-	entry := ledger.Get(img.ID)
+	entry := o.Ledger.Get(img.ID)
 	if img.UserTagged || !entry.Collectable(pullable(img), r, time.Now()) || Uses(o.Containers.List())[img.ID] > 0 {
 		return nil
 	}

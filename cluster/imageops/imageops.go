@@ -48,7 +48,7 @@ type Remover struct {
 	Gate       access.Gate
 	Events     *events.Log
 	Log        *slog.Logger
-	Ledger     *imageuse.Ledger // with nil, each review begins without entries
+	Ledger     *imageuse.Ledger
 }
 
 // Remove removes img, or its tag name. Unless keepParents is set, its untagged parents that nothing needs go with it.

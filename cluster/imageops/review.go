@@ -3,7 +3,6 @@
 package imageops
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -17,12 +16,6 @@ import (
 // Review finds out how much the cluster needs each image of this node, and records that in the Ledger. It
 // fails on a locked manager, and on a worker without a leader.
 func (o *Remover) Review(ctx context.Context) (imageuse.Review, error) {
-	return o.review(ctx, o.ledger())
-}
-
-func (o *Remover) ledger() *imageuse.Ledger { return cmp.Or(o.Ledger, new(imageuse.Ledger)) }
-
-func (o *Remover) review(ctx context.Context, ledger *imageuse.Ledger) (imageuse.Review, error) {
 	asked, list := time.Now(), o.Images.List()
 	needs, stale, err := o.needs(ctx, list)
 	if err != nil {
@@ -42,7 +35,7 @@ func (o *Remover) review(ctx context.Context, ledger *imageuse.Ledger) (imageuse
 		}
 		r.Images[img.ID] = max(r.Images[img.ID], need)
 	}
-	ledger.Record(r)
+	o.Ledger.Record(r)
 	return r, nil
 }
 
@@ -85,14 +78,13 @@ func (o *Remover) askLeader(ctx context.Context, list []image.Image) (imageuse.N
 
 // prunable returns the IDs of the images that no service needs to scale up or to roll back.
 func (o *Remover) prunable(ctx context.Context) map[string]bool {
-	ledger := o.ledger()
-	_, err := o.review(ctx, ledger)
+	_, err := o.Review(ctx)
 	if err != nil {
 		o.Log.Warn("cannot ask which images services need; using the last answer", "err", err)
 	}
 	ids := map[string]bool{}
 	for _, img := range o.Images.List() {
-		ids[img.ID] = ledger.Get(img.ID).Prunable(pullable(img), err == nil)
+		ids[img.ID] = o.Ledger.Get(img.ID).Prunable(pullable(img), err == nil)
 	}
 	return ids
 }

@@ -210,7 +210,7 @@ func (s stream) Close() error { return s.Body.Close() }
 // Relay passes the data of a Stream on as the body of a request to another node, and keeps its error.
 type Relay struct {
 	From  io.Reader
-	Count func(n int) // is called for what was read; may be nil
+	Count func(n int) // is called for what was read
 
 	mu    sync.Mutex
 	ended bool
@@ -225,9 +225,7 @@ func (r *Relay) Read(p []byte) (int, error) {
 	if r.ended { // an HTTP client may still read the body of a request that has been answered
 		return n, err
 	}
-	if r.Count != nil {
-		r.Count(n)
-	}
+	r.Count(n)
 	if err != nil && err != io.EOF {
 		r.err = err
 	}

@@ -79,7 +79,7 @@ func TestRelay(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	r = &Relay{From: errorReader{broken}}
+	r = &Relay{From: errorReader{broken}, Count: func(int) {}}
 	if _, err := io.ReadAll(r); err != broken || r.End() != broken {
 		t.Errorf("the error is %v, and at the end %v", err, r.End())
 	}
