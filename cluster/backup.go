@@ -44,7 +44,7 @@ func (n *Node) Backup(w io.Writer, passphrase string, now time.Time) error {
 	if err != nil {
 		return fmt.Errorf("back up the store: %w", err)
 	}
-	info := BackupInfo{
+	info := backup.Info{
 		Format: backup.Format, Taken: now.UTC(), ClusterID: m.id.ClusterID(), NodeID: m.id.NodeID(),
 		Hostname: n.cfg.Hostname, Addr: m.advertise, Index: at.Index, Term: at.Term,
 	}
@@ -84,10 +84,10 @@ func (m *membership) encryptBackup(w io.Writer, passphrase string) (io.WriteClos
 // restore. passphrase is called if the backup is encrypted, and may return an undecoded file.
 //
 // The first start needs no unlock key, even if the cluster has one.
-func Restore(stateDir string, r io.Reader, passphrase func() (string, error), log *slog.Logger) (BackupInfo, error) {
+func Restore(stateDir string, r io.Reader, passphrase func() (string, error), log *slog.Logger) (backup.Info, error) {
 	r, err := backup.Decrypt(r, passphrase)
 	if err != nil {
-		return BackupInfo{}, err
+		return backup.Info{}, err
 	}
 	a, err := backup.Read(r)
 	info := a.Info

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"satld/cluster/internal/agent"
-	"satld/cluster/internal/backup"
 	"satld/cluster/internal/failures"
 	"satld/cluster/internal/peertraffic"
 	"satld/cluster/internal/rpc"
@@ -61,7 +60,7 @@ type Config struct {
 	// change.
 	Reach func(peers.Reach)
 	// Tunnels sends the probes that check the data paths to other nodes. It may be nil.
-	Tunnels Tunnels
+	Tunnels peertraffic.Tunnels
 	// Senders learns from which addresses the tunnel packets of other nodes come. It may be nil.
 	Senders *senders.List
 	// KeyRotation says when the keys of encrypted networks are replaced; zero selects
@@ -73,7 +72,7 @@ type Config struct {
 	// StartInactive makes a node that starts inactive, unless its cluster was chosen by an operator or is in use.
 	StartInactive bool
 	// Sockets replaces those of this machine in a simulation, and Routes its addresses. Each may be nil.
-	Sockets Sockets
+	Sockets rpc.Sockets
 	Routes  hostaddr.Routes
 
 	reports        *peers.ReportSequence   // of this run of the daemon
@@ -101,14 +100,8 @@ type Traffic interface {
 
 // These types are part of the API of Node, and defined where they are used.
 type (
-	// BackupInfo describes a backup.
-	BackupInfo = backup.Info
 	// FailureReport says why a task of a rollout failed.
 	FailureReport = failures.Report
-	// Sockets opens the TCP sockets of a node, except those that gRPC dials itself.
-	Sockets = rpc.Sockets
-	// Tunnels are this node's ends of overlay networks.
-	Tunnels = peertraffic.Tunnels
 	// VolumeHold keeps tasks from using a volume.
 	VolumeHold = volumestate.Hold
 	// VolumeLocation says that a node has a volume.

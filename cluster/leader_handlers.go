@@ -38,7 +38,7 @@ type leaderHandlers struct {
 	pool      netip.Prefix   // see Config.OverlayPool
 	volumes   *volumestate.Leader
 	copyImage func(ctx context.Context, nodeID, ref string) error // see Config.CopyImage
-	sockets   Sockets
+	sockets   rpc.Sockets
 	nodes     nodeCaller
 	log       *slog.Logger
 }

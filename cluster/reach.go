@@ -21,7 +21,7 @@ import (
 type addrCheck struct{ Addr string }
 
 // checkReachable returns an error unless addr accepts connections.
-func checkReachable(ctx context.Context, sockets Sockets, addr string) error {
+func checkReachable(ctx context.Context, sockets rpc.Sockets, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	c, err := sockets.Dial(ctx, addr)

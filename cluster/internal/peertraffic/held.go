@@ -188,12 +188,7 @@ const reachInterval = 20 * time.Millisecond
 // nodes, and the claims on addresses, whenever these change, until ctx is done.
 func (t *Exchange) publishReach(ctx context.Context) error {
 	r := peers.Reach{Self: t.Self, Host: t.Host}
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-t.held.reachChanged:
-		}
+	for loop.Wait(ctx, t.held.reachChanged, -1) {
 		if begun := time.Now(); t.held.renew(&r) {
 			if t.Senders != nil && !r.SameEntries {
 				t.listSenders(r.Entries)
@@ -202,6 +197,7 @@ func (t *Exchange) publishReach(ctx context.Context) error {
 			loop.Sleep(ctx, max(reachInterval, time.Since(begun))) // a burst leaves half of the time to others
 		}
 	}
+	return nil
 }
 
 // renew replaces the parts of the last Reach that are out of date, and reports whether there were any.
