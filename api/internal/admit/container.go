@@ -86,7 +86,7 @@ func admitRun(c *container.Config, h *container.HostConfig, runtime string) (war
 	if !h.Isolation.IsDefault() {
 		return nil, fault.Invalid("invalid isolation: %s: only the default is supported", h.Isolation)
 	}
-	if reasons := unsupportedOptions(c, h); len(reasons) > 0 {
+	if reasons := unsupportedOptions(h); len(reasons) > 0 {
 		return nil, reasons.err()
 	}
 	if warnings, err = admitLimits(&h.Resources, cgroup.Supported(), false); err != nil {
@@ -165,7 +165,7 @@ func (r *reasons) refuse(when bool, why string) {
 }
 
 // unsupportedOptions lists the options in use that satld does not support.
-func unsupportedOptions(c *container.Config, h *container.HostConfig) reasons {
+func unsupportedOptions(h *container.HostConfig) reasons {
 	var out reasons
 	unsupportedNetwork(&out, h)
 	unsupportedNamespaces(&out, h)

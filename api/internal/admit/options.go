@@ -98,7 +98,7 @@ func checkTaskOptions(spec *swarm.ServiceSpec, o taskopts.Options) error {
 	}
 	own := new(container.HostConfig) // the rest of the spec is for its node to refuse
 	o.Apply(c, own)
-	lacking := unsupportedOptions(c, own)
+	lacking := unsupportedOptions(own)
 	lacking.refuse(o.PID.IsContainer() || o.IPC.IsContainer(), "sharing a namespace with another container")
 	lacking.refuse(o.NetworkMode != "" && !o.NetworkMode.IsNone(), "network mode "+string(o.NetworkMode))
 	for _, d := range o.Devices {

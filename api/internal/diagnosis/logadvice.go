@@ -40,9 +40,9 @@ func (in Input) wholeLog() string {
 
 // withLog puts the step that a task's log suggests before the advice of its problem. A step never quotes the log,
 // because not everyone who sees advice may read that.
-func (in Input) withLog(p *satl.Problem, e healthcheck.Evidence) *satl.Problem {
+func (in Input) withLog(p *satl.Problem, e healthcheck.Evidence) {
 	if e.Console == nil || p.Kind != satl.Exits && p.Kind != satl.ProbeFails {
-		return p
+		return
 	}
 	finders := []func(healthcheck.Evidence) string{
 		in.stepForComplaint, in.stepForName, in.stepForRefusal, in.stepForVariable, in.stepForFile,
@@ -58,7 +58,6 @@ func (in Input) withLog(p *satl.Problem, e healthcheck.Evidence) *satl.Problem {
 		p.Advice = fault.Line(step) + " If that is not the reason: " + p.Advice
 		break
 	}
-	return p
 }
 
 // stepForComplaint returns the step for the line of a log that reports its error, or "".

@@ -51,7 +51,7 @@ type task struct {
 }
 
 // add begins to run a task from the state that the store has. The caller holds the lock.
-func (a *Agent) add(assigned *api.Task) *task {
+func (a *Agent) add(assigned *api.Task) {
 	t := &task{wake: make(chan struct{}, 1), latest: assigned, status: &assigned.Status}
 	a.tasks[assigned.ID] = t
 	controller, status, err := exec.Resolve(a.ctx, assigned, a.Executor)
@@ -66,7 +66,6 @@ func (a *Agent) add(assigned *api.Task) *task {
 		}
 	})
 	a.added.Notify()
-	return t
 }
 
 // remove has a task's goroutine remove it. The caller holds the lock.
