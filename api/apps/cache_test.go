@@ -56,7 +56,7 @@ func TestCache(t *testing.T) {
 		var block atomic.Pointer[chan struct{}]
 		status := healthcheck.Starting
 		var log strings.Builder
-		c := New(Options{
+		c := newCache(Options{
 			List: func(context.Context) []Container {
 				passes.Add(1)
 				if b := block.Load(); b != nil {
@@ -150,19 +150,25 @@ func TestCache(t *testing.T) {
 	})
 }
 
-// newCache returns the cache of a node that is in service, in a cluster without stacks.
-func newCache(list func(context.Context) []Container) *Cache {
-	return New(Options{
-		List: list, Declared: func() map[string]Declared { return nil }, OutOfService: func() string { return "" },
-		OnPass: func(map[string]condition.App) {}, Logger: slog.New(slog.DiscardHandler),
-	})
+// newCache returns a cache, with fakes for the required parts that the test has left out.
+func newCache(o Options) *Cache {
+	if o.Declared == nil {
+		o.Declared = func() map[string]Declared { return nil }
+	}
+	if o.OutOfService == nil {
+		o.OutOfService = func() string { return "" }
+	}
+	if o.OnPass == nil {
+		o.OnPass = func(map[string]condition.App) {}
+	}
+	return New(o)
 }
 
 // TestHandler checks the routes, and that the response matches satl.App.
 func TestHandler(t *testing.T) {
-	c := newCache(func(context.Context) []Container {
+	c := newCache(Options{Logger: slog.New(slog.DiscardHandler), List: func(context.Context) []Container {
 		return []Container{{Labels: compose("my shop/1"), Running: true, Probed: true, Health: healthcheck.Healthy}}
-	})
+	}})
 	c.refresh(t.Context(), time.Now())
 	h := c.Handler()
 	code, v, body := ask(t, h, "GET", "/satl/v1/apps/my%20shop%2F1/health")
@@ -197,7 +203,7 @@ func TestServe(t *testing.T) {
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
-	go func() { done <- Serve(ctx, l, New(Options{}).Handler()) }()
+	go func() { done <- Serve(ctx, l, newCache(Options{}).Handler()) }()
 	res, err := http.Get("http://" + l.Addr().String() + "/satl/v1/apps/shop/health")
 	if err != nil {
 		t.Fatal(err)
@@ -262,7 +268,7 @@ func TestFromNode(t *testing.T) {
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("%q:\n got %+v\nwant %+v", c.text, got, want)
 		}
-		cache := newCache(list)
+		cache := newCache(Options{List: list, Logger: slog.New(slog.DiscardHandler)})
 		cache.refresh(t.Context(), time.Now())
 		code, v, body := ask(t, cache.Handler(), "GET", "/satl/v1/apps/shop/health")
 		if v.Healthy != (c.problem == "") || code == 200 != v.Healthy || !strings.Contains(v.Rule, c.problem) || strings.Contains(body, secret) {
@@ -274,7 +280,7 @@ func TestFromNode(t *testing.T) {
 // A node that is out of service says so at once, without waiting for the next pass.
 func TestOutOfService(t *testing.T) {
 	why := ""
-	c := New(Options{
+	c := newCache(Options{
 		List:         func(context.Context) []Container { return nil },
 		Declared:     func() map[string]Declared { return map[string]Declared{"shop": OptedOut} },
 		OutOfService: func() string { return why },

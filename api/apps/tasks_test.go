@@ -21,7 +21,7 @@ func TestEffectsOnTasks(t *testing.T) {
 		{ID: "web", Slot: "web/1", Running: true, Started: begun, Labels: map[string]string{dockerlabel.Stack: "shop"}, FollowsApp: true},
 		{ID: "admin", Slot: "admin/1", Running: true, Started: begun, Labels: map[string]string{dockerlabel.Stack: "shop"}},
 	}
-	cache := New(Options{
+	cache := newCache(Options{
 		List: func(context.Context) []Container { return all }, OnPass: func(apps map[string]condition.App) { got = apps },
 		Logger: slog.New(slog.DiscardHandler),
 	})
