@@ -28,7 +28,7 @@ const LabelProxyProtocol = "satl.publish.proxy_protocol"
 // its tasks get, except the ingress network. get finds a network by its ID.
 func ServiceNames(s *api.Service, get func(id string) *api.Network) traffic.Backend {
 	b := traffic.Backend{ServiceID: s.ID, ServiceName: s.Spec.Annotations.Name, BypassesVirtualIP: BypassesVirtualIP(&s.Spec)}
-	b.ResolvesToReplica = ResolvesToReplica(&s.Spec)
+	b.ResolvesToReplica, b.KeepsName = ResolvesToReplica(&s.Spec), keepsName(&s.Spec)
 	if c := s.Spec.Task.GetContainer(); c != nil {
 		b.App = traffic.AppOf(c.Labels)
 	}

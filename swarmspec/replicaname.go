@@ -10,6 +10,18 @@ import (
 	"satld/internal/model/traits"
 )
 
+// LabelNameVIP makes the name of a service resolve to its virtual IP if it is "true". The same
+// label of the cluster is the default.
+const LabelNameVIP = "satl.dns.vip"
+
+// keepsName reports whether the name of a service stays with a task that has passed its probe, while that runs and no
+// other serves. A container of Docker Compose has its name for as long as it runs. A Sentinel that cannot resolve its
+// primary during a failover records it twice.
+func keepsName(spec *api.ServiceSpec) bool {
+	labels := spec.Annotations.Labels
+	return facts.OfCompose(labels) && labels[LabelNameVIP] == "" && traits.OfService(spec).Single
+}
+
 // BypassesVirtualIP reports whether a service's name has the address of its one replica in place of the virtual IP.
 //
 // A virtual IP hides the addresses of clients, and gives the server a second address. Both break databases that

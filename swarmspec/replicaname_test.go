@@ -51,3 +51,30 @@ func TestWhichNamesResolveToTheReplica(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichNamesAreKept(t *testing.T) {
+	for title, c := range map[string]struct {
+		compose  bool
+		replicas uint64
+		vip      string
+		want     bool
+	}{
+		"a single replica of a project": {compose: true, replicas: 1, want: true},
+		"two replicas":                  {compose: true, replicas: 2},
+		"the user wants serving tasks":  {compose: true, replicas: 1, vip: "false"},
+		"a plain service":               {replicas: 1},
+	} {
+		labels := map[string]string{LabelNameVIP: c.vip}
+		if c.compose {
+			facts.MarkCompose(labels)
+		}
+		s := &api.Service{Spec: api.ServiceSpec{
+			Annotations: api.Annotations{Labels: labels},
+			Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: c.replicas}},
+			Task:        api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{}}},
+		}}
+		if got := ServiceNames(s, nil).KeepsName; got != c.want {
+			t.Errorf("%s: KeepsName is %t", title, got)
+		}
+	}
+}

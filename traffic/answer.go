@@ -53,6 +53,8 @@ func (to target) alive() bool { return to.choice.Alive() }
 // runs reports whether the task has a process, and is no canary without traffic.
 func (to target) runs() bool { return to.alive() && !to.Standby }
 
+func (to target) hasPassed() bool { return to.runs() && to.choice.Traffic.Passed() }
+
 // leaves reports whether the task is stopping or out of reach.
 func (r *record) leaves() bool { return r.choice.Address != condition.Live }
 

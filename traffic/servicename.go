@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"satld/internal/model/condition"
 	"satld/network"
 )
 
@@ -30,7 +29,8 @@ func (t *Table) serviceAddrs(m *matches) (addrs []netip.Addr) {
 			addrs = append(addrs, stable[at]...)
 		}
 		wantsUnready := !served || m.fromService(to.record)
-		listed := to.serves() || wantsUnready && to.listedUnready()
+		kept := !served && to.hasPassed() && !to.Canary && t.serviceOf(to).KeepsName
+		listed := to.serves() || wantsUnready && to.listedUnready() || kept
 		if listed && stable[at] == nil {
 			addrs = to.at.appendAddrs(addrs)
 		}
@@ -93,8 +93,7 @@ func (t *Table) replicaAddrs(tasks *matches, of target) []netip.Addr {
 // passedReplicaAddrs is like replicaAddrs, but leaves out a task that has yet to pass its probe. The address of an
 // ended task stands in for it: that refuses connections until the successor serves.
 func (t *Table) passedReplicaAddrs(tasks *matches, of target) []netip.Addr {
-	hasPassed := func(to target) bool { return to.runs() && to.choice.Traffic != condition.Starting }
-	if addrs := tasks.addrs(target.serves, target.listedUnready, hasPassed); addrs != nil {
+	if addrs := tasks.addrs(target.serves, target.listedUnready, target.hasPassed); addrs != nil {
 		return addrs
 	}
 	view := t.currentClaims(false)

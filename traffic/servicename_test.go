@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"testing"
 
+	"satld/internal/model/condition"
 	"satld/network"
 )
 
@@ -119,6 +120,35 @@ func TestNameOfASingleReplicaWithoutData(t *testing.T) {
 			tab.cfg.Addresses = &fakeAddresses{vip: addr(vip), claims: claims, services: map[string]network.Service{"s-web": {Named: true, KeepsAddresses: c.keeps}}}
 			tab.forgetClaims()
 			expectName(t, tab, client, "web", c.want)
+		})
+	}
+}
+
+func TestKeptName(t *testing.T) {
+	const client = 50
+	withdrawn := func(b *Backend) { *b = b.With(condition.Standing{Traffic: condition.Excluded}) }
+	canary := func(b *Backend) { b.Canary = true }
+	for title, c := range map[string]struct {
+		tasks []Backend
+		want  []byte
+	}{
+		"it is paused":              {[]Backend{task(1, withdrawn)}, []byte{1}},
+		"it is unhealthy":           {[]Backend{task(1, unhealthy)}, []byte{1}},
+		"its successor starts":      {[]Backend{task(1, unhealthy), task(2)}, []byte{1}},
+		"its successor serves":      {[]Backend{task(1, unhealthy), task(2, serving)}, []byte{2}},
+		"it has yet to pass":        {[]Backend{task(1)}, nil},
+		"it has ended":              {[]Backend{task(1, serving, ended)}, nil},
+		"it is a canary that fails": {[]Backend{task(1, withdrawn, canary)}, nil},
+	} {
+		t.Run(title, func(t *testing.T) {
+			names := table(t, append(c.tasks, task(client, service("other")))...).Snapshot()
+			names.Services = map[string][]Backend{"web": {task(0, func(b *Backend) { b.KeepsName = true })}}
+			expectName(t, names.Table(), client, "web", c.want...)
+
+			if len(c.tasks) == 1 {
+				names.Services = nil
+				expectName(t, names.Table(), client, "web")
+			}
 		})
 	}
 }

@@ -69,6 +69,8 @@ type Backend struct {
 	BypassesVirtualIP bool `json:",omitzero"`
 	// ResolvesToReplica is like BypassesVirtualIP, but the name does not wait for the probe.
 	ResolvesToReplica bool `json:",omitzero"`
+	// KeepsName is likewise set there: while no task serves, the name has those that have passed their probe and still run.
+	KeepsName bool `json:",omitzero"`
 	// Software is how release 0.6.0 has said ResolvesToReplica, in the routes that it has saved.
 	Software struct{ Redis bool } `json:",omitzero"`
 	// Detection is the longest time until its probes withdraw it if it hangs. Of a task on another node, it

@@ -22,10 +22,6 @@ import (
 	"satld/swarmspec"
 )
 
-// LabelNameVIP makes the name of a service resolve to its virtual IP if it is "true". The same
-// label of the cluster is the default.
-const LabelNameVIP = "satl.dns.vip"
-
 // claimServices returns what claims depend on, by the ID of each service.
 func claimServices(services []*api.Service, networks []*api.Network, clusters []*api.Cluster) map[string]network.Service {
 	byID := make(map[string]*api.Network, len(networks))
@@ -34,14 +30,14 @@ func claimServices(services []*api.Service, networks []*api.Network, clusters []
 	}
 	named := ""
 	for _, c := range clusters {
-		named = c.Spec.Annotations.Labels[LabelNameVIP]
+		named = c.Spec.Annotations.Labels[swarmspec.LabelNameVIP]
 	}
 	out := make(map[string]network.Service, len(services))
 	for _, s := range services {
 		labels := s.Spec.Annotations.Labels
 		vip := slices.ContainsFunc(swarmspec.Serving(s), swarmspec.HasVirtualIP)
 		service := network.Service{
-			Name: s.Spec.Annotations.Name, VIP: vip, Named: vip && cmp.Or(labels[LabelNameVIP], named) == "true",
+			Name: s.Spec.Annotations.Name, VIP: vip, Named: vip && cmp.Or(labels[swarmspec.LabelNameVIP], named) == "true",
 			Distinct: !vip || labels[healthcheck.LabelNotReady] == "true" || hasOwnData(s.Spec.Task.GetContainer()),
 		}
 		setIdentity(&service, &s.Spec)

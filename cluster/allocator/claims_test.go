@@ -132,14 +132,14 @@ func TestClaimServices(t *testing.T) {
 	}{
 		{vip: true},
 		{cluster: "true", vip: true, named: true},
-		{spec: labelled(LabelNameVIP, "true"), vip: true, named: true},
-		{spec: labelled(LabelNameVIP, "false"), cluster: "true", vip: true},
+		{spec: labelled(swarmspec.LabelNameVIP, "true"), vip: true, named: true},
+		{spec: labelled(swarmspec.LabelNameVIP, "false"), cluster: "true", vip: true},
 		{spec: api.ServiceSpec{Endpoint: &api.EndpointSpec{Mode: api.ResolutionModeDNSRoundRobin}}, cluster: "true", distinct: true},
 		{spec: labelled("satl.dns.not-ready", "true"), vip: true, distinct: true},
 		{spec: mounting("data-{{.Task.Slot}}"), vip: true, distinct: true},
 		{spec: mounting("{{.Service.Name}}-data"), vip: true},
 	} {
-		cluster := &api.Cluster{Spec: api.ClusterSpec{Annotations: labelled(LabelNameVIP, c.cluster).Annotations}}
+		cluster := &api.Cluster{Spec: api.ClusterSpec{Annotations: labelled(swarmspec.LabelNameVIP, c.cluster).Annotations}}
 		got := claimServices([]*api.Service{{ID: "s", Spec: c.spec}}, nil, []*api.Cluster{cluster})["s"]
 		if got.VIP != c.vip || got.Named != c.named || got.Distinct != c.distinct {
 			t.Errorf("%v with the default %q: %+v", &c.spec, c.cluster, got)

@@ -12,6 +12,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/facts"
 	"satld/network"
+	"satld/swarmspec"
 )
 
 func TestAddressesOfMembers(t *testing.T) {
@@ -29,7 +30,7 @@ func TestAddressesOfMembers(t *testing.T) {
 		"members with a virtual IP": {container: api.ContainerSpec{Mounts: data}, replicas: 3, named: "true", bySlot: true, distinct: true},
 	} {
 		got := Claimant(&api.Service{Spec: api.ServiceSpec{
-			Annotations: api.Annotations{Labels: map[string]string{LabelNameVIP: c.named}},
+			Annotations: api.Annotations{Labels: map[string]string{swarmspec.LabelNameVIP: c.named}},
 			Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: c.replicas}},
 			Task:        api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &c.container}, Placement: &api.Placement{MaxReplicas: 1}},
 		}}, nil, nil)
@@ -43,7 +44,7 @@ func TestAddressesOfMembers(t *testing.T) {
 func database() *api.Service {
 	container := &api.ContainerSpec{Image: "db", Mounts: []api.Mount{{Type: api.MountTypeVolume, Source: "data", Target: "/data"}}}
 	return &api.Service{ID: "db", Spec: api.ServiceSpec{
-		Annotations: api.Annotations{Name: "db", Labels: map[string]string{LabelNameVIP: "true"}},
+		Annotations: api.Annotations{Name: "db", Labels: map[string]string{swarmspec.LabelNameVIP: "true"}},
 		Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: 1}},
 		Task:        api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: container}},
 	}}

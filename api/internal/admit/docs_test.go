@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"satld/api/apps"
-	"satld/cluster/allocator"
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/host/display"
@@ -56,7 +55,7 @@ func TestDocsListTheLabels(t *testing.T) {
 			{restart.LabelMaxDelay, "5m", "the restart delay [doubles](health/replacement.md) with each failure in a row, up to this time, which can be at most " + display.Duration(maxBackoff)},
 			{restart.LabelResetAfter, "2m", "how long a task must run before the restart delay returns to its first value; unset: " + display.Duration(restart.DefaultResetAfter)},
 			{healthcheck.LabelNotReady, "true", "the service's names [also lead to starting and unhealthy tasks](dns.md#peers-that-must-meet-before-they-are-healthy), for clusters whose members must find each other first"},
-			{allocator.LabelNameVIP, "true", "the name resolves to the [virtual IP](addresses.md#virtual-ips)"},
+			{swarmspec.LabelNameVIP, "true", "the name resolves to the [virtual IP](addresses.md#virtual-ips)"},
 			{portaddr.Label, "127.0.0.1:5432:5432", "publishes these ports, separated by commas, [only on their addresses](addresses.md#ports-on-one-address); a change replaces the tasks"},
 			{swarmspec.LabelProxyProtocol, "v2", "tells tasks their [clients' addresses](../guides/ports.md#client-addresses); a change replaces the tasks"},
 			{traits.LabelCanaries, "1", "how many [canaries](canaries.md) an update starts beside the old tasks before it waits for your promotion. The value can also be `all`; unset: none"},

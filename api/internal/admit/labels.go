@@ -17,7 +17,6 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/apps"
-	"satld/cluster/allocator"
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/host/platform"
@@ -59,7 +58,7 @@ var serviceLabels = map[string]func(value string) string{
 	facts.Label:                         checkedTogether,
 	facts.LabelFilled:                   checkedTogether,
 	healthcheck.LabelNotReady:           checkBoolean,
-	allocator.LabelNameVIP:              checkBoolean,
+	swarmspec.LabelNameVIP:              checkBoolean,
 	healthcheck.LabelFailOpen:           checkBoolean,
 	healthcheck.LabelEject:              checkBoolean,
 	healthcheck.LabelAppHealth:          checkBoolean,
@@ -153,8 +152,8 @@ func admitOwnLabels(spec *swarm.ServiceSpec) error {
 			return fault.Invalid("label %s %s", name, wrong)
 		}
 	}
-	if e := spec.EndpointSpec; e != nil && e.Mode == swarm.ResolutionModeDNSRR && spec.Labels[allocator.LabelNameVIP] == "true" {
-		return fault.Invalid("label %s needs endpoint mode vip: in mode dnsrr a service has no virtual IP", allocator.LabelNameVIP)
+	if e := spec.EndpointSpec; e != nil && e.Mode == swarm.ResolutionModeDNSRR && spec.Labels[swarmspec.LabelNameVIP] == "true" {
+		return fault.Invalid("label %s needs endpoint mode vip: in mode dnsrr a service has no virtual IP", swarmspec.LabelNameVIP)
 	}
 	return admitAppHealth(spec)
 }

@@ -9,12 +9,12 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/cluster/allocator"
 	"satld/healthcheck"
 	"satld/internal/model/facts"
 	"satld/internal/model/preset"
 	"satld/internal/model/restart"
 	"satld/internal/model/traits"
+	"satld/swarmspec"
 )
 
 const (
@@ -35,7 +35,7 @@ type presetDefault struct {
 // presetDefaults is the table of docs/reference/health/preset.md.
 var presetDefaults = []presetDefault{
 	{facts.Eject, clusterAllows(healthcheck.LabelEject), serviceLabel(healthcheck.LabelEject, "true")},
-	{facts.NameVIP, presetTarget.wantsVirtualIP, serviceLabel(allocator.LabelNameVIP, "true")},
+	{facts.NameVIP, presetTarget.wantsVirtualIP, serviceLabel(swarmspec.LabelNameVIP, "true")},
 	{facts.MaxDelay, always, serviceLabel(restart.LabelMaxDelay, "1m")},
 	{facts.UpdateOrder, presetTarget.mayOverlap, choice(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).Order }, swarm.UpdateOrderStartFirst, swarm.UpdateOrderStopFirst)},
 	{facts.FailureAction, always, choice(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).FailureAction }, swarm.UpdateFailureActionRollback, swarm.UpdateFailureActionPause)},
@@ -135,12 +135,12 @@ func (t presetTarget) wantsVirtualIP() bool {
 	if t.onHost || t.EndpointSpec != nil && t.EndpointSpec.Mode == swarm.ResolutionModeDNSRR {
 		return false
 	}
-	if t.cluster[allocator.LabelNameVIP] == "true" {
+	if t.cluster[swarmspec.LabelNameVIP] == "true" {
 		// The user's choice applies without a label. Only a database needs the preset's, which bypasses the virtual IP.
 		_, hasData := t.description().Written()
 		return hasData
 	}
-	return clusterAllows(allocator.LabelNameVIP)(t)
+	return clusterAllows(swarmspec.LabelNameVIP)(t)
 }
 
 func (t presetTarget) description() traits.Description {

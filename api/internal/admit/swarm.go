@@ -12,12 +12,12 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster"
-	"satld/cluster/allocator"
 	"satld/cluster/swarmops"
 	"satld/healthcheck"
 	"satld/internal/model/preset"
 	"satld/internal/store/limits"
 	"satld/internal/util/fault"
+	"satld/swarmspec"
 )
 
 // Defaults that the Docker CLI sends. They mean that the user has chosen nothing.
@@ -98,7 +98,7 @@ func Availability(a swarm.NodeAvailability) (api.NodeSpec_Availability, error) {
 // means that the client did not change the setting.
 func Swarm(spec, current *swarm.Spec) error {
 	spec.Name = cmp.Or(spec.Name, current.Name)
-	for _, label := range []string{allocator.LabelNameVIP, healthcheck.LabelEject} {
+	for _, label := range []string{swarmspec.LabelNameVIP, healthcheck.LabelEject} {
 		if value, set := spec.Labels[label]; set && checkBoolean(value) != "" {
 			return fault.Invalid("label %s %s", label, checkBoolean(value))
 		}

@@ -111,7 +111,7 @@ func writeAny(tx store.Tx, random *rand.Rand) error {
 		return write(tx, storedNetwork(net, pick("overlay", "host")), exists, store.CreateNetwork, store.UpdateNetwork, store.DeleteNetwork)
 	case 4:
 		c := &api.Cluster{ID: "c", Spec: api.ClusterSpec{Annotations: api.Annotations{
-			Name: store.DefaultClusterName, Labels: map[string]string{allocator.LabelNameVIP: pick("true", "false")},
+			Name: store.DefaultClusterName, Labels: map[string]string{swarmspec.LabelNameVIP: pick("true", "false")},
 		}}}
 		return write(tx, c, true, store.CreateCluster, store.UpdateCluster, nil)
 	case 5, 6:

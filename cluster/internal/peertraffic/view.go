@@ -214,7 +214,7 @@ func (v *clusterView) setCluster(c *api.Cluster) {
 		if len(v.clusters) == 0 {
 			return ""
 		}
-		return v.clusters[0].Spec.Annotations.Labels[allocator.LabelNameVIP]
+		return v.clusters[0].Spec.Annotations.Labels[swarmspec.LabelNameVIP]
 	}
 	before := named()
 	if v.clusters = []*api.Cluster{c}; named() != before {

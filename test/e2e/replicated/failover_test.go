@@ -33,13 +33,15 @@ func (p pair) address(service string) string {
 	return p.Docker("inspect", "-f", "{{.NetworkSettings.Networks.pair_default.IPAddress}}", p.container(service))
 }
 
-// watched returns the address and the flags of each server in an answer of Sentinel.
+// watched returns the address and the flags of each server in an answer of Sentinel. Sentinel names a replica by its
+// address, and lists one whose name it could not resolve as ":6379", which it later finds a second time.
 func (p pair) watched(command string) (servers []string) {
+	key := map[string]string{"master": "ip", "replicas": "name"}[command]
 	fields := strings.Split(p.Docker("exec", p.container("watch"), "redis-cli", "-p", "26379", "sentinel", command, "main"), "\n")
 	for i := 0; i+1 < len(fields); i += 2 {
 		switch fields[i] {
-		case "ip":
-			servers = append(servers, fields[i+1])
+		case key:
+			servers = append(servers, strings.TrimSuffix(fields[i+1], ":6379"))
 		case "flags":
 			servers[len(servers)-1] += " " + fields[i+1]
 		}
