@@ -26,6 +26,8 @@ func advised(f advisory.Finding, d advisory.Doubt) func(*api.Task) script {
 
 func TestHealthLabelJudgesUpdates(t *testing.T) {
 	answers, refused := advised(advisory.Answers, advisory.NoDoubt), advised(advisory.Refused, advisory.NoDoubt)
+	recovering := withAdvisory(advisory.Refused, advisory.NoDoubt)
+	recovering.Advisory.Lasting, recovering.Advisory.Lately = true, true
 	for name, c := range map[string]struct {
 		old, next func(*api.Task) script
 		why       string // of the rollback; "" if the update completes
@@ -34,6 +36,7 @@ func TestHealthLabelJudgesUpdates(t *testing.T) {
 		"it never listens":         {answers, refused, "nothing listens at the health URL"},
 		"in the host's network":    {answers, advised(advisory.Refused, advisory.Unclear), "nothing listens at the health URL"},
 		"it keeps crashing":        {answers, advised(advisory.Restarts, advisory.NoDoubt), "keeps crashing"},
+		"it has just recovered":    {runsWith(recovering), refused, "nothing listens at the health URL"},
 		"the user moves its port":  {answers, advised(advisory.Refused, advisory.Unrelated), ""},
 		"the user has own probe":   {answers, accepting, ""},
 		"the URL had moved before": {advised(advisory.Refused, advisory.Unclear), advised(advisory.Refused, advisory.Unclear), ""},

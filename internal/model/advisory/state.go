@@ -39,11 +39,15 @@ type State struct {
 	Port    uint16    `json:",omitzero"` // of the URL
 	Passed  bool      `json:",omitzero"` // it has answered in this run
 	Lasting bool      `json:",omitzero"` // it has answered, and has still failed lastingAfter after Since
+	Lately  bool      `json:",omitzero"` // it Lacks a steady answer, but has given one within lastingAfter
 	Since   time.Time `json:",omitzero"` // the start of the task, or the first failure after it has answered; zero while it answers
 }
 
 // Lacks reports whether the task has a check, and has yet to answer it, or to do so steadily again.
 func (s State) Lacks() bool { return s.Finding != Unwatched && s.Finding != Answers }
+
+// Vouches reports whether the state shows that the check fits the task's release, so that a successor must answer it.
+func (s State) Vouches() bool { return s.Finding == Answers || s.Lately }
 
 // Objects reports whether the state speaks against an update whose previous release has answered.
 func (s State) Objects() bool { return s.Lacks() && s.Doubt != Unrelated }

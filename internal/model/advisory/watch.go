@@ -59,6 +59,7 @@ type Watch struct {
 
 	last          Result
 	answeredSince time.Time // without a failure in between
+	answeredLast  time.Time
 	crashes       int
 }
 
@@ -72,7 +73,7 @@ func (w Watch) Step(r Result, now time.Time) Watch {
 	} else {
 		w.fail(r, now)
 	}
-	w.last = r
+	w.last, w.Lately = r, w.Lacks() && now.Sub(w.answeredLast) < lastingAfter
 	return w
 }
 
@@ -80,6 +81,7 @@ func (w *Watch) pass(now time.Time) {
 	if w.last.Finding != Answers {
 		w.answeredSince = now
 	}
+	w.answeredLast = now
 	steadyFor, needed := now.Sub(w.answeredSince), briefRecover
 	if w.Lasting {
 		needed = longRecover

@@ -57,3 +57,31 @@ func TestWatch(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichTasksVouchForTheLabel(t *testing.T) {
+	for name, c := range map[string]struct {
+		answers func(second int) bool
+		want    []bool // from its first check on, without repeats
+	}{
+		"it never answers":      {func(int) bool { return false }, []bool{false}},
+		"it restarts itself":    {func(s int) bool { return s < 100 || s >= 120 }, []bool{true}},
+		"a crash loop":          {func(s int) bool { return s%8 < 3 }, []bool{true}},
+		"its URL moves":         {func(s int) bool { return s < 100 }, []bool{true, false}},
+		"it has just recovered": {func(s int) bool { return s < 100 || s >= 590 }, []bool{true, false, true}},
+	} {
+		start := time.Unix(1e9, 0)
+		w := Watch{State: State{Finding: Untried, Since: start}}
+		var got []bool
+		for now := start; now.Sub(start) < 10*time.Minute; now = now.Add(w.Wait(now)) {
+			r := Result{Finding: Refused}
+			if c.answers(int(now.Sub(start).Seconds())) {
+				r.Finding = Answers
+			}
+			w = w.Step(r, now)
+			got = append(got, w.Vouches())
+		}
+		if got = slices.Compact(got); !slices.Equal(got, c.want) {
+			t.Errorf("%s: %v, want %v", name, got, c.want)
+		}
+	}
+}

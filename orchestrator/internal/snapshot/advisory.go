@@ -5,7 +5,6 @@ package snapshot
 import (
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/model/advisory"
 	"satld/internal/model/condition"
 	"satld/orchestrator/task"
 )
@@ -18,7 +17,7 @@ func (sl *Slot) Answered() *Task {
 		ran := t.Runs() || t.Reported == Ended && t.Status.State != api.TaskStateRejected
 		return ran && task.Served(t.Task) && !t.Unproven()
 	})
-	if last == nil || condition.Of(last.Task).Advisory.Finding != advisory.Answers {
+	if last == nil || !condition.Of(last.Task).Advisory.Vouches() {
 		return nil
 	}
 	return last
