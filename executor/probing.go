@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"satld/healthcheck"
@@ -58,9 +59,7 @@ func (p *probes) watch(c *Container, pid int, adopted bool, node *healthNode) {
 func (p *probes) probeOf(c *Container, pid int, s healthcheck.Settings) probe.Probe {
 	rec := c.record()
 	t := p.target(c, rec)
-	if s.Kind == healthcheck.File || s.TLS != nil { // it may read a CA file
-		t.Root = p.hostRoot(rec, pid)
-	}
+	t.Root = sync.OnceValue(func() string { return p.hostRoot(rec, pid) })
 	return p.newProbe(s, t)
 }
 

@@ -19,7 +19,7 @@ func NewProbe(s Settings, t probe.Target) probe.Probe {
 	case TCP:
 		return &probe.TCP{Target: t, Port: s.Port}
 	case File:
-		return &probe.File{Root: t.Root, Path: s.Path}
+		return &probe.File{Root: t.Root(), Path: s.Path}
 	default:
 		return &probe.Exec{Runner: t.Runner, ContainerID: t.ContainerID, Argv: s.Argv}
 	}

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -80,7 +81,7 @@ func TestGRPC(t *testing.T) {
 		{GRPC{Port: raw(t, silent)}, "timed_out", "wait for the gRPC response"},
 		{GRPC{Port: raw(t, greets(settings))}, "timed_out", "wait for the gRPC response"},
 	} {
-		c.probe.Target = Target{Addr: own, Root: t.TempDir()}
+		c.probe.Target = Target{Addr: own, Root: sync.OnceValue(t.TempDir)}
 		expect(t, &c.probe, c.outcome, c.output)
 	}
 

@@ -22,7 +22,8 @@ type Target struct {
 	Addr        netip.Addr // the container's own address
 	Addr6       netip.Addr // its IPv6 address, which is probed if nothing listens at Addr; or invalid
 	Shared      bool       // others listen at Addr too, as in the host's network
-	Root        string     // the directory that the container sees as "/"
+	// Root returns the directory that the container sees as "/". It may block.
+	Root func() string
 	// Dial opens a connection. nil connects directly, and ignores proxies in
 	// the environment.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)

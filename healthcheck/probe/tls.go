@@ -78,7 +78,7 @@ func (c *TLS) verify(ctx context.Context, t Target, chain []*x509.Certificate, t
 	defer cancel()
 	var err error
 	reread(rereads, func() bool {
-		options.Roots, err = readCA(t.Root, c.CA)
+		options.Roots, err = readCA(t.Root(), c.CA)
 		return errors.Is(err, errNoCertificate)
 	})
 	if err != nil {

@@ -71,7 +71,7 @@ func TestHTTPS(t *testing.T) {
 	})
 	probe := func(port uint16, c *TLS) *HTTP {
 		p := httpProbe(port)
-		p.Target.Root, p.TLS = root, c
+		p.Target.Root, p.TLS = func() string { return root }, c
 		return p
 	}
 	for _, c := range []struct {
