@@ -19,7 +19,12 @@ const LabelNameVIP = "satl.dns.vip"
 // primary during a failover records it twice.
 func keepsName(spec *api.ServiceSpec) bool {
 	labels := spec.Annotations.Labels
-	return facts.OfCompose(labels) && labels[LabelNameVIP] == "" && traits.OfService(spec).Single
+	if !facts.OfCompose(labels) || labels[LabelNameVIP] != "" {
+		return false
+	}
+	// With start-first, a client could keep the old address while a successor serves at another.
+	d := traits.OfService(spec)
+	return d.Single && d.Order == traits.StopFirst
 }
 
 // BypassesVirtualIP reports whether a service's name has the address of its one replica in place of the virtual IP.

@@ -57,11 +57,13 @@ func TestWhichNamesAreKept(t *testing.T) {
 		compose  bool
 		replicas uint64
 		vip      string
+		order    api.UpdateConfig_UpdateOrder
 		want     bool
 	}{
 		"a single replica of a project": {compose: true, replicas: 1, want: true},
 		"two replicas":                  {compose: true, replicas: 2},
 		"the user wants serving tasks":  {compose: true, replicas: 1, vip: "false"},
+		"start-first":                   {compose: true, replicas: 1, order: api.UpdateConfig_START_FIRST},
 		"a plain service":               {replicas: 1},
 	} {
 		labels := map[string]string{LabelNameVIP: c.vip}
@@ -70,6 +72,7 @@ func TestWhichNamesAreKept(t *testing.T) {
 		}
 		s := &api.Service{Spec: api.ServiceSpec{
 			Annotations: api.Annotations{Labels: labels},
+			Update:      &api.UpdateConfig{Order: c.order},
 			Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: c.replicas}},
 			Task:        api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: &api.ContainerSpec{}}},
 		}}
