@@ -233,7 +233,7 @@ func (b *bridges) Remove(ctx context.Context, id string) error {
 
 // repair checks a network again, because one that is being created or removed
 // also looks faulty, and corrects it.
-func (b *bridges) repair(ctx context.Context, id string) ([]Repaired, error) {
+func (b *bridges) repair(ctx context.Context, id string) ([]Fault, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	n, known := b.Get(id)
@@ -247,7 +247,7 @@ func (b *bridges) repair(ctx context.Context, id string) ([]Repaired, error) {
 	if err != nil {
 		return nil, fmt.Errorf("repair bridge %s of network %s: %w", n.Bridge, n.Name, err)
 	}
-	return repaired(faults), nil
+	return faults, nil
 }
 
 // destroy deletes the bridges of all networks and whatever else has our mark,

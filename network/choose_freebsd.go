@@ -8,7 +8,7 @@ import (
 )
 
 // newLinks returns the links of this system.
-func newLinks(m mark, _ string, j journal) (links, error) {
+func newLinks(m mark, _ string, j *stateFile) (links, error) {
 	return newIfconfigLinks(m, j, command.Run, bsdsys.Host, setFrame), nil
 }
 

@@ -351,7 +351,7 @@ func (c *containers) sweepStrays(ctx context.Context) error {
 
 // repair checks a container's links again, because those that are being created
 // or removed also look faulty, and corrects them.
-func (c *containers) repair(ctx context.Context, containerID string) ([]Repaired, error) {
+func (c *containers) repair(ctx context.Context, containerID string) ([]Fault, error) {
 	defer c.locks.Lock(containerID)()
 	wires, err := c.file.get().wires(containerID)
 	if err != nil || len(wires) == 0 {
@@ -360,7 +360,7 @@ func (c *containers) repair(ctx context.Context, containerID string) ([]Repaired
 	faults, err := c.links.faults(ctx, nil, map[string][]wire{containerID: wires})
 	switch {
 	case err != nil || len(faults) == 0:
-	case slices.ContainsFunc(faults, func(f fault) bool { return f.gone }):
+	case slices.ContainsFunc(faults, func(f Fault) bool { return f.gone }):
 		_, err = c.links.attach(ctx, containerID, wires)
 	default:
 		err = c.links.join(ctx, containerID, wires)
@@ -368,7 +368,7 @@ func (c *containers) repair(ctx context.Context, containerID string) ([]Repaired
 	if err != nil {
 		return nil, fmt.Errorf("repair links of container %s: %w", containerID, err)
 	}
-	return repaired(faults), nil
+	return faults, nil
 }
 
 // resize gives a container's interface in a network the network's MTU.

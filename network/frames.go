@@ -3,7 +3,6 @@
 package network
 
 import (
-	"bufio"
 	"maps"
 	"net"
 	"net/netip"
@@ -29,8 +28,8 @@ type framer func(tunnel string, f frame) error
 //	S 0x02 02:42:0A:59:01:08       192.0.2.2 00001213
 func parseFrames(text string) map[string]netip.Addr {
 	out := make(map[string]netip.Addr)
-	for lines := bufio.NewScanner(strings.NewReader(text)); lines.Scan(); {
-		f := strings.Fields(lines.Text())
+	for line := range strings.Lines(text) {
+		f := strings.Fields(line)
 		if len(f) < 4 {
 			continue
 		}

@@ -164,8 +164,7 @@ func retried[T any](list func() ([]T, error)) (out []T, err error) {
 }
 
 func notFound(err error) bool {
-	var missing netlink.LinkNotFoundError
-	return errors.As(err, &missing)
+	return errors.As(err, new(netlink.LinkNotFoundError))
 }
 
 // setSysctl writes a value of this namespace unless it is set already: in a

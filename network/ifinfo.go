@@ -3,7 +3,6 @@
 package network
 
 import (
-	"bufio"
 	"net/netip"
 	"slices"
 	"strings"
@@ -15,8 +14,8 @@ import (
 // catch-all ones. netstat truncates names of interfaces to eight characters.
 func parseNetstat(text string) []usedPrefix {
 	var out []usedPrefix
-	for lines := bufio.NewScanner(strings.NewReader(text)); lines.Scan(); {
-		fields := strings.Fields(lines.Text())
+	for line := range strings.Lines(text) {
+		fields := strings.Fields(line)
 		if len(fields) < 4 {
 			continue
 		}

@@ -21,7 +21,7 @@ import (
 type interfaceMaker struct {
 	*ifconfig
 	mark    mark
-	journal journal
+	journal *stateFile
 }
 
 // marking marks an interface, then names it.

@@ -111,7 +111,7 @@ func (l *netlinkLinks) deleteMacvlan(containerID string, w wire) error {
 }
 
 // macvlanFaults reports a container's interface that has gone with its parent, as when the host's network restarts.
-func (l *netlinkLinks) macvlanFaults(containerID string, w wire) (out []fault, err error) {
+func (l *netlinkLinks) macvlanFaults(containerID string, w wire) (out []Fault, err error) {
 	err = l.inside(containerID, func(h *netlink.Handle) error {
 		_, err := h.LinkByName(w.Interface)
 		if notFound(err) {

@@ -48,7 +48,7 @@ type links interface {
 	unplug(ctx context.Context, containerID string, w wire) error
 	// faults returns which bridges and containers' links are not as they were
 	// created. wires is keyed by container ID.
-	faults(ctx context.Context, nets []Network, wires map[string][]wire) ([]fault, error)
+	faults(ctx context.Context, nets []Network, wires map[string][]wire) ([]Fault, error)
 	// join adds the container's existing links to their bridges and brings them
 	// up.
 	join(ctx context.Context, containerID string, wires []wire) error
@@ -107,16 +107,6 @@ type ownedLink struct {
 	// unfinished interface.
 	Kind string
 	ID   string // of the container or the network
-}
-
-// journal records interfaces that have no mark yet, so that the next daemon can
-// remove them after a crash.
-type journal interface {
-	// begin is called before the interface is created.
-	begin(name string, u unfinished) error
-	// end is called when the interface has its mark and name, or was removed.
-	end(name string) error
-	pending() map[string]unfinished
 }
 
 // unfinished is an interface that is being created under a temporary name.

@@ -34,7 +34,7 @@ type ifconfigLinks struct {
 // maxToolTimeout is the time limit of a tool that exceeded shorter ones.
 const maxToolTimeout = 4 * command.DefaultTimeout
 
-func newIfconfigLinks(m mark, j journal, run command.Runner, kernel bsdsys.Kernel, set framer) *ifconfigLinks {
+func newIfconfigLinks(m mark, j *stateFile, run command.Runner, kernel bsdsys.Kernel, set framer) *ifconfigLinks {
 	timeout := &command.AdaptiveTimeout{Min: command.DefaultTimeout, Max: maxToolTimeout}
 	c := &ifconfig{run: timeout.Runner(run), kernel: kernel}
 	return &ifconfigLinks{

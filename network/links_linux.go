@@ -356,7 +356,7 @@ func setAddr(h *netlink.Handle, link netlink.Link, want netip.Prefix) error {
 }
 
 // newLinks returns the links of the system whose tools are used.
-func newLinks(m mark, netnsDir string, j journal) (links, error) {
+func newLinks(m mark, netnsDir string, j *stateFile) (links, error) {
 	if platform.OS == "freebsd" {
 		return newIfconfigLinks(m, j, command.Run, bsdsys.Host, setFrame), nil
 	}

@@ -198,7 +198,7 @@ func (m *Manager) Remove(ctx context.Context, id string) error {
 // error. Call it every few seconds.
 //
 // Repair also removes what Sweep could not, and adapts the MTU of this node's networks to the uplink.
-func (m *Manager) Repair(ctx context.Context) (done []Repaired, err error) {
+func (m *Manager) Repair(ctx context.Context) (done []Fault, err error) {
 	defer func() {
 		err = errors.Join(err, m.sweepStrays(ctx), m.resizer.followUplink(ctx), m.takeover.repair(ctx), m.relays.repair(ctx))
 	}()
@@ -213,8 +213,8 @@ func (m *Manager) Repair(ctx context.Context) (done []Repaired, err error) {
 	}
 	networks, containers := make(map[string]bool), make(map[string]bool)
 	for _, f := range faults {
-		if f.containerID != "" {
-			containers[f.containerID] = true
+		if f.ContainerID != "" {
+			containers[f.ContainerID] = true
 		} else {
 			networks[f.networkID] = true
 		}
@@ -229,7 +229,7 @@ func (m *Manager) Repair(ctx context.Context) (done []Repaired, err error) {
 			return done, errors.Join(append(errs, fmt.Errorf("audit networks: %w", err))...)
 		}
 		for _, f := range faults {
-			containers[f.containerID] = true
+			containers[f.ContainerID] = true
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(containers)) {

@@ -130,7 +130,7 @@ func (f *fakeLinks) detach(_ context.Context, id string, _ []wire, _ time.Durati
 	return nil
 }
 
-func (f *fakeLinks) faults(_ context.Context, nets []Network, _ map[string][]wire) (out []fault, err error) {
+func (f *fakeLinks) faults(_ context.Context, nets []Network, _ map[string][]wire) (out []Fault, err error) {
 	for _, n := range nets {
 		if _, has := f.bridges[n.Bridge]; !has {
 			out = append(out, bridgeFault(n, "was gone"))

@@ -15,17 +15,13 @@ import (
 	"satld/internal/host/sockets"
 )
 
-// nsfsMagic is the file system type that statfs(2) returns for a name of a
-// namespace (linux/magic.h, NSFS_MAGIC).
-const nsfsMagic = 0x6e736673
-
 // openNetns opens the network namespace at path, and creates it if it is missing.
 // Like those of ip-netns(8), it is a bind mount, which keeps the namespace alive
 // while no process is in it.
 func openNetns(path string) (*os.File, error) {
 	var fs unix.Statfs_t
 	err := unix.Statfs(path, &fs)
-	if err == nil && fs.Type != nsfsMagic {
+	if err == nil && fs.Type != unix.NSFS_MAGIC {
 		// The mount is gone, as after a reboot if /run is on disk.
 		err = os.Remove(path)
 		if err == nil {
@@ -48,7 +44,7 @@ func openNetns(path string) (*os.File, error) {
 // isNetns reports whether a namespace is mounted at path.
 func isNetns(path string) bool {
 	var fs unix.Statfs_t
-	return unix.Statfs(path, &fs) == nil && fs.Type == nsfsMagic
+	return unix.Statfs(path, &fs) == nil && fs.Type == unix.NSFS_MAGIC
 }
 
 func makeNetns(path string) error {

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-func (l *ifconfigLinks) faults(ctx context.Context, nets []Network, wires map[string][]wire) (out []fault, err error) {
+func (l *ifconfigLinks) faults(ctx context.Context, nets []Network, wires map[string][]wire) (out []Fault, err error) {
 	all, err := l.list(ctx)
 	if err != nil {
 		return nil, err

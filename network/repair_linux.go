@@ -13,7 +13,7 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-func (l *netlinkLinks) faults(_ context.Context, nets []Network, wires map[string][]wire) ([]fault, error) {
+func (l *netlinkLinks) faults(_ context.Context, nets []Network, wires map[string][]wire) ([]Fault, error) {
 	byName, err := l.linksOf(nets, wires)
 	if err != nil {
 		return nil, fmt.Errorf("list interfaces: %w", err)
@@ -77,7 +77,7 @@ func (l *netlinkLinks) linksOf(nets []Network, wires map[string][]wire) (map[str
 	return byName, nil
 }
 
-func (l *netlinkLinks) bridgeFaults(nets []Network, byName map[string]netlink.Link) (out []fault, err error) {
+func (l *netlinkLinks) bridgeFaults(nets []Network, byName map[string]netlink.Link) (out []Fault, err error) {
 	if len(nets) == 0 {
 		return nil, nil
 	}

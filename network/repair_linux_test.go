@@ -63,7 +63,7 @@ func TestRepair(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s: Repair: %v", c.name, err)
 		}
-		if !slices.EqualFunc(done, c.want, func(r Repaired, part string) bool {
+		if !slices.EqualFunc(done, c.want, func(r Fault, part string) bool {
 			return strings.Contains(r.What, part) || r.ContainerID == part
 		}) {
 			t.Errorf("%s: repaired %+v, want %q", c.name, done, c.want)

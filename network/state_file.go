@@ -205,12 +205,13 @@ func (f *stateFile) clear() error {
 	return nil
 }
 
-var _ journal = (*stateFile)(nil)
-
+// begin records an interface before it is created, so that the next daemon can remove it after a
+// crash, when it has no mark yet.
 func (f *stateFile) begin(name string, u unfinished) error {
 	return f.set(func(s *state) { s.Making[name] = u })
 }
 
+// end is called when the interface has its mark and name, or was removed.
 func (f *stateFile) end(name string) error {
 	if _, open := f.get().Making[name]; !open {
 		return nil

@@ -10,7 +10,6 @@ import (
 	"net/netip"
 
 	"github.com/vishvananda/netlink"
-	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
 	"satld/internal/host/bsdsys"
@@ -228,29 +227,17 @@ func (l *netlinkLinks) mtuOf(_ context.Context, local netip.Addr) (int, error) {
 // resize changes the inner ends first, so that containers send no packets that are
 // too large for the bridge. A bridge takes the lowest MTU of its ports.
 func (l *netlinkLinks) resize(_ context.Context, containerID string, wires []wire) error {
-	path := l.netns(containerID)
-	if !isNetns(path) {
+	return l.inside(containerID, func(inside *netlink.Handle) error {
+		for _, w := range wires {
+			if err := setMTU(inside, w.Interface, w.MTU); err != nil {
+				return err
+			}
+			if err := setMTU(l.host, l.mark.veth(containerID, w.Interface), w.MTU); err != nil {
+				return err
+			}
+		}
 		return nil
-	}
-	ns, err := openNetns(path)
-	if err != nil {
-		return err
-	}
-	defer ns.Close()
-	inside, err := netlink.NewHandleAt(netns.NsHandle(ns.Fd()), unix.NETLINK_ROUTE)
-	if err != nil {
-		return fmt.Errorf("open rtnetlink in %s: %w", path, err)
-	}
-	defer inside.Close()
-	for _, w := range wires {
-		if err := setMTU(inside, w.Interface, w.MTU); err != nil {
-			return err
-		}
-		if err := setMTU(l.host, l.mark.veth(containerID, w.Interface), w.MTU); err != nil {
-			return err
-		}
-	}
-	return nil
+	})
 }
 
 // setMTU sets a link's MTU if the link exists.
