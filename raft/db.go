@@ -160,8 +160,7 @@ func advise(path string) string {
 // isIO reports whether an error comes from the system, such as a failing disk, and not from
 // the content of the file.
 func isIO(err error) bool {
-	var pe *fs.PathError
-	return errors.As(err, &pe)
+	return errors.As(err, new(*fs.PathError))
 }
 
 // moveAside renames a damaged file and returns its new name.

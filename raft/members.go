@@ -213,9 +213,6 @@ func (n *Proposer) RemoveMember(ctx context.Context, id string) error {
 // awaitMajorityWithout waits for new heartbeats from a majority of the other members, and returns false if they do not come.
 // A member counts as reachable for seconds after its loss, and a removal that costs the quorum cannot be undone.
 func (n *Proposer) awaitMajorityWithout(ctx context.Context, id string) bool {
-	if _, observed := n.transport.(hraft.WithPreVote); !observed {
-		return true // see newOutageTransport
-	}
 	ctx, cancel := context.WithTimeout(ctx, timeLeft(ctx))
 	defer cancel()
 	begun := time.Now()

@@ -79,7 +79,7 @@ type Config struct {
 	CloseTimeout time.Duration
 	Logger       *slog.Logger
 
-	transport hraft.Transport           // for tests
+	transport transport                 // for tests
 	disk      func(diskStore) diskStore // for tests: replaces the disk
 }
 
@@ -104,7 +104,7 @@ type Proposer struct {
 	snaps       *encryptedSnapshots
 	raft        *hraft.Raft
 	leader      chan bool // changes of this node's leadership, in order
-	transport   hraft.Transport
+	transport   transport
 	changed     chan struct{} // receives a value when the leader or the members change
 	observer    *hraft.Observer
 	observed    chan hraft.Observation

@@ -14,6 +14,12 @@ import (
 // certainly stopped leading it. No heartbeat takes that long.
 const heartbeatGap = 15 * time.Second
 
+// transport supports pre-votes, as all of hashicorp/raft's do.
+type transport interface {
+	hraft.Transport
+	hraft.WithPreVote
+}
+
 // outageTransport delays the failure of a message to an unreachable member until heartbeats
 // reach the member again. Otherwise hashicorp/raft would double its wait after each failure,
 // up to 10 s. A member that returns after half a minute would be out of date for that time,
@@ -41,14 +47,9 @@ type heartbeatResult struct {
 	answered bool
 }
 
-// newOutageTransport wraps a transport that supports pre-votes, as all of hashicorp/raft's do.
-// alive is called when a member answers a heartbeat.
-func newOutageTransport(t hraft.Transport, hung func() bool, alive func(hraft.ServerID), closed <-chan struct{}) hraft.Transport {
-	votes, ok := t.(hraft.WithPreVote)
-	if !ok {
-		return t
-	}
-	return &outageTransport{Transport: t, WithPreVote: votes, hung: hung, alive: alive, closed: closed, pending: make(map[hraft.ServerID]*heartbeatResult)}
+// newOutageTransport wraps a transport. alive is called when a member answers a heartbeat.
+func newOutageTransport(t transport, hung func() bool, alive func(hraft.ServerID), closed <-chan struct{}) hraft.Transport {
+	return &outageTransport{Transport: t, WithPreVote: t, hung: hung, alive: alive, closed: closed, pending: make(map[hraft.ServerID]*heartbeatResult)}
 }
 
 // AppendEntries implements hraft.Transport.
