@@ -173,8 +173,7 @@ func (m *Manager) runCreate(ctx context.Context, spec Spec) (pid int, err error)
 			return 0, m.driver.Failure(message)
 		}
 	}
-	var refusal *shim.Error
-	if !errors.As(err, &refusal) && !errors.Is(err, shim.ErrNotResponding) && ctx.Err() == nil {
+	if !errors.As(err, new(*shim.Error)) && !errors.Is(err, shim.ErrNotResponding) && ctx.Err() == nil {
 		err = fmt.Errorf("%w: %w", errShimLost, err)
 	}
 	return 0, fmt.Errorf("create container %s: %w", spec.ID, err)

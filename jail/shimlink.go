@@ -200,8 +200,7 @@ func (l *shimLink) call(ctx context.Context, request func() error) error {
 // during it.
 func (l *shimLink) retry(ctx context.Context, request func() error) error {
 	err := l.call(ctx, request)
-	var refusal *shim.Error
-	if err == nil || errors.As(err, &refusal) || ctx.Err() != nil {
+	if err == nil || errors.As(err, new(*shim.Error)) || ctx.Err() != nil {
 		return err
 	}
 	return l.call(ctx, request)

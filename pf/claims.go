@@ -88,11 +88,7 @@ func (p pool) clients(tables *strings.Builder) string {
 	if len(p.except) == 0 {
 		return "any"
 	}
-	var entries []string
-	for _, prefix := range p.except {
-		entries = append(entries, prefix.String())
-	}
-	list := strings.Join(entries, ", ")
+	list := strings.Join(texts(p.except), ", ")
 	sum := sha256.Sum256([]byte(p.closedTable() + p.to + " " + p.published()))
 	name := fmt.Sprintf("satl_o_%x", sum[:8])
 	fmt.Fprintf(tables, "table <%s> const { %s }\n", name, list)

@@ -77,17 +77,16 @@ func parseStates(text string) (out []pfState) {
 		}
 		// Also append a state that cannot be parsed: otherwise the state before it would
 		// get its ID. It is removed at the end.
-		s, _ := parseState(f)
-		out = append(out, s)
+		out = append(out, parseState(f))
 	}
 	return slices.DeleteFunc(out, func(s pfState) bool { return s.id == "" || !s.client.IsValid() })
 }
 
-// parseState parses the fields of a state's first line.
-func parseState(f []string) (pfState, bool) {
+// parseState parses the fields of a state's first line. It returns the zero value if it cannot.
+func parseState(f []string) pfState {
 	at := slices.IndexFunc(f, func(w string) bool { return w == "<-" || w == "->" })
 	if at < 3 || at > 4 || len(f) < at+3 {
-		return pfState{}, false
+		return pfState{}
 	}
 	left, err := parseHost(f[2])
 	changed := left
@@ -96,16 +95,16 @@ func parseState(f []string) (pfState, bool) {
 	}
 	right, rightErr := parseHost(f[at+1])
 	if err != nil || rightErr != nil {
-		return pfState{}, false
+		return pfState{}
 	}
 	if f[at] == "->" {
-		return pfState{Connection: redirect.Connection{Proto: f[1], Answers: right}, client: changed, via: left}, true
+		return pfState{Connection: redirect.Connection{Proto: f[1], Answers: right}, client: changed, via: left}
 	}
 	// The last field has the TCP states of both ends; the client's comes second.
 	answered, asked, _ := strings.Cut(f[len(f)-1], ":")
 	conn := redirect.Connection{Proto: f[1], Dialled: changed, Answers: left, HalfOpen: f[1] == "tcp" && answered == "CLOSED"}
 	conn.Closed = asked == "CLOSING" || asked == "FIN_WAIT_2" || asked == "TIME_WAIT"
-	return pfState{Connection: conn, in: true, client: right}, true
+	return pfState{Connection: conn, in: true, client: right}
 }
 
 // parseHost parses an address and port as pfctl prints them: 192.0.2.1:80 or 2001:db8::1[80].

@@ -27,11 +27,7 @@ func tunnelText(t redirect.Tunnels, host hostConfig) string {
 	}
 	containers, strangers := "on "+host.group+" ", "any"
 	if len(t.Senders) > 0 {
-		var senders []string
-		for _, a := range t.Senders {
-			senders = append(senders, a.String())
-		}
-		fmt.Fprintf(&b, "table <satl_senders> const { %s }\n", strings.Join(senders, ", "))
+		fmt.Fprintf(&b, "table <satl_senders> const { %s }\n", strings.Join(texts(t.Senders), ", "))
 		block(containers, "any", "<satl_senders>")
 		strangers = "! <satl_senders>"
 	}

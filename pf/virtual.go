@@ -50,9 +50,9 @@ func kindTables(v redirect.Virtual) []table {
 	return []table{{forwardedTable, texts(slices.Concat(v.Shared, v.Watched))}, {takenTable, texts(v.Taken)}}
 }
 
-func texts(addrs []netip.Addr) (out []string) {
-	for _, a := range addrs {
-		out = append(out, a.String())
+func texts[T fmt.Stringer](values []T) (out []string) {
+	for _, v := range values {
+		out = append(out, v.String())
 	}
 	return out
 }

@@ -137,8 +137,7 @@ func reply(w io.Writer, resp response, err error) error {
 	resp.V = Version
 	if err != nil {
 		resp.Error, resp.Kind = err.Error(), KindFailed
-		var e *Error
-		if errors.As(err, &e) {
+		if e, ok := errors.AsType[*Error](err); ok {
 			resp.Error, resp.Kind = e.Text, e.Kind
 		}
 	}

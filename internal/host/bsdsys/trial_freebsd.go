@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"satld/internal/util/checksum"
 	"satld/internal/util/loop"
 )
 
@@ -93,11 +94,7 @@ func (k kernel) livePort(ctx context.Context, bridge Interface) (string, error) 
 // expiringSYN returns a packet for port 443 of an address that is reserved for documentation.
 func expiringSYN(from netip.Addr) []byte {
 	ip := slices.Concat([]byte{0x45, 0, 0, 40, 0, 0, 0, 0, 1, unix.IPPROTO_TCP, 0, 0}, from.AsSlice(), []byte{203, 0, 113, 1})
-	sum := 0
-	for word := range slices.Chunk(ip, 2) {
-		sum += int(binary.BigEndian.Uint16(word))
-	}
-	binary.BigEndian.PutUint16(ip[10:], ^uint16(sum%0xffff))
+	binary.BigEndian.PutUint16(ip[10:], checksum.Internet(ip))
 	tcp := [20]byte{2: 443 >> 8, 3: 443 & 0xff, 12: 5 << 4, 13: 2}
 	binary.BigEndian.PutUint16(tcp[:], 10000+rand.N[uint16](50000)) //nolint:gosec // only avoids the state of an earlier trial
 	return append(ip, tcp[:]...)

@@ -3,9 +3,9 @@
 package meter
 
 import (
-	"os"
-
 	"golang.org/x/sys/unix"
+
+	"satld/internal/host/atomicfile"
 )
 
 const zfsMagic = 0x2fc12fc1
@@ -13,11 +13,4 @@ const zfsMagic = 0x2fc12fc1
 func isZFS(st *unix.Statfs_t) bool { return st.Type == zfsMagic }
 
 // commit ends the current transaction of the file system that has dir.
-func commit(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return os.NewSyscallError("syncfs", unix.Syncfs(int(d.Fd())))
-}
+func commit(dir string) error { return atomicfile.SyncTree(dir) }

@@ -105,8 +105,7 @@ func (r runc) Config(spec oci.Spec, who oci.Identity) (*specs.Spec, error) {
 	if spec.HostUTS {
 		c.Hostname = ""
 	}
-	score := cmp.Or(spec.OOMScoreAdj, r.host.oomScore)
-	c.Process.OOMScoreAdj = &score // even 0, or it would inherit the shim's protection
+	c.Process.OOMScoreAdj = new(cmp.Or(spec.OOMScoreAdj, r.host.oomScore)) // even 0, or it would inherit the shim's protection
 	if !spec.Privileged {
 		c.Linux.MaskedPaths, c.Linux.ReadonlyPaths = spec.MaskedPaths, spec.ReadonlyPaths
 		if spec.MaskedPaths == nil {
@@ -207,15 +206,14 @@ var (
 // console and pseudo-terminals. They also allow creating any device node, which is harmless
 // because it cannot be opened.
 var deviceRules = func() []specs.LinuxDeviceCgroup {
-	num := func(n int64) *int64 { return &n }
 	rules := []specs.LinuxDeviceCgroup{
 		{Allow: false, Access: "rwm"},
 		{Allow: true, Type: "c", Access: "m"},
 		{Allow: true, Type: "b", Access: "m"},
-		{Allow: true, Type: "c", Major: num(136), Access: "rwm"}, // pts/*
+		{Allow: true, Type: "c", Major: new(int64(136)), Access: "rwm"}, // pts/*
 	}
 	for _, d := range [][2]int64{{1, 3}, {1, 5}, {1, 7}, {1, 8}, {1, 9}, {5, 0}, {5, 1}, {5, 2}} {
-		rules = append(rules, specs.LinuxDeviceCgroup{Allow: true, Type: "c", Major: num(d[0]), Minor: num(d[1]), Access: "rwm"})
+		rules = append(rules, specs.LinuxDeviceCgroup{Allow: true, Type: "c", Major: new(d[0]), Minor: new(d[1]), Access: "rwm"})
 	}
 	return rules
 }()

@@ -31,10 +31,9 @@ func deviceNode(path string) (specs.LinuxDevice, error) {
 	default:
 		return specs.LinuxDevice{}, errNotDevice
 	}
-	mode := os.FileMode(st.Mode & 0o777)
 	return specs.LinuxDevice{
 		Path: path, Type: kind, Major: int64(unix.Major(uint64(st.Rdev))), Minor: int64(unix.Minor(uint64(st.Rdev))),
-		FileMode: &mode, UID: &st.Uid, GID: &st.Gid,
+		FileMode: new(os.FileMode(st.Mode & 0o777)), UID: &st.Uid, GID: &st.Gid,
 	}, nil
 }
 

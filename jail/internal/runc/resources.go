@@ -75,8 +75,7 @@ func (r runc) blockIO(b resources.BlockIO) (*specs.LinuxBlockIO, error) {
 		if err != nil {
 			return nil, fault.Invalid("%v", err)
 		}
-		weight := uint16(w.Rate)
-		item := specs.LinuxWeightDevice{Weight: &weight}
+		item := specs.LinuxWeightDevice{Weight: new(uint16(w.Rate))}
 		item.Major, item.Minor = d.Major, d.Minor
 		out.WeightDevice = append(out.WeightDevice, item)
 	}
@@ -122,8 +121,7 @@ func (r runc) devices(spec oci.Spec) (nodes []specs.LinuxDevice, rules []specs.L
 			nodes = append(nodes, node)
 			access := cmp.Or(d.Access, "rwm")
 			if !spec.Privileged {
-				major, minor := node.Major, node.Minor
-				rules = append(rules[:len(rules):len(rules)], specs.LinuxDeviceCgroup{Allow: true, Type: node.Type, Major: &major, Minor: &minor, Access: access})
+				rules = append(rules[:len(rules):len(rules)], specs.LinuxDeviceCgroup{Allow: true, Type: node.Type, Major: new(node.Major), Minor: new(node.Minor), Access: access})
 			}
 		}
 	}
