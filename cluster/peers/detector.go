@@ -199,6 +199,14 @@ func (d *Detector) watch(ctx context.Context, m *monitor, alerted bool) {
 		}
 		return err == nil
 	}
+	// A ping that was sent during an outage also takes the rest of that, and would delay the next suspicion as
+	// long. So only a second one tells whether the node is distant.
+	returned := func() bool {
+		if !ping(lateTimeout) {
+			return false
+		}
+		return roundTrip < pingTimeout || ping(lateTimeout)
+	}
 	// Begin without a ping, to save its timeout after an alert or the loss of the node before this one.
 	for first := true; ; first, alerted = false, false {
 		if (first || !ping(pingTimeout)) && !d.answers(ctx, m.peer, roundTrip) {
@@ -208,7 +216,7 @@ func (d *Detector) watch(ctx context.Context, m *monitor, alerted bool) {
 				d.alertAll(ctx, m.peer.ID)
 			}
 			// The machine may have booted, and lost its tasks. So an Observer avoids it until its daemon reports.
-			for !ping(lateTimeout) && !d.knock(ctx, m.peer, pingTimeout) {
+			for !returned() && !d.knock(ctx, m.peer, pingTimeout) {
 				if !loop.Sleep(ctx, pingInterval) {
 					return
 				}

@@ -179,6 +179,21 @@ func TestLostMachine(t *testing.T) {
 	}
 }
 
+// The ping that ends an outage has waited for it, which must not count as a long round trip.
+func TestLostAgainAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := simulate(t, 2)
+		s.change("n001", machine{lost: true})
+		time.Sleep(2 * time.Second)
+		_, returned := s.detectors["n000"].Suspects()
+		s.change("n001", machine{})
+		<-returned
+		s.change("n001", machine{lost: true})
+		time.Sleep(1700 * time.Millisecond)
+		s.expect(t, "lost again", "n001")
+	})
+}
+
 // Alerts go to a node's old address.
 func TestMovedNodeWatchesMore(t *testing.T) {
 	for addr, want := range map[string]int{"old": watchers, "new": 4} {
