@@ -78,6 +78,7 @@ type Config struct {
 	reports        *peers.ReportSequence   // of this run of the daemon
 	paths          *peertraffic.PathMemory // likewise
 	vacated        string                  // see addressChanged
+	roleChanged    bool                    // that has ended the last membership
 	shutdown       chan struct{}           // closed by Node.AnnounceShutdown
 	compact        uint64                  // log entries per snapshot, for tests; 0 is raft's default
 	proposeTimeout time.Duration           // of a write, for tests; 0 is raft's default

@@ -203,9 +203,10 @@ func (m *membership) connect(managers remotes.Remotes, joined bool) (err error) 
 		Self: self, Host: cmp.Or(m.record.get().DataPath, hostOf(m.advertise)), Table: cfg.Traffic, Reports: cfg.reports, Settings: cfg.NodeHealth, Reach: cfg.Reach,
 		Conns: m.conns, Sockets: cfg.Sockets, Remotes: managers, Managers: m.managers.otherAddrs, Store: m.store, Manager: m.raft != nil, Log: log,
 		File: dirsOf(cfg.StateDir).routes, Tunnels: cfg.Tunnels, Senders: cfg.Senders, Memory: cfg.paths, Addr: m.advertise, Moved: !m.moved.IsZero(),
-		Stale:   func() bool { leader, _ := m.raft.Leader(); return leader == "" || m.quorum.Behind() },
-		Index:   func() uint64 { return m.raft.GetVersion().Index },
-		CatchUp: func(ctx context.Context) bool { return m.ready.catchUp(ctx) },
+		Promoted: cfg.roleChanged && m.raft != nil,
+		Stale:    func() bool { leader, _ := m.raft.Leader(); return leader == "" || m.quorum.Behind() },
+		Index:    func() uint64 { return m.raft.GetVersion().Index },
+		CatchUp:  func(ctx context.Context) bool { return m.ready.catchUp(ctx) },
 	})
 	m.broker = connectionbroker.New(m.traffic.AnsweringManagers())
 	m.ready = &readiness{self: self, raft: m.raft, calls: m.calls, applied: applied, loaded: make(chan struct{})}

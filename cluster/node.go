@@ -119,6 +119,7 @@ func (n *Node) open(ctx context.Context, ended error) error {
 	}
 	cfg := n.cfg
 	cfg.vacated = changed.vacated
+	cfg.roleChanged = errors.Is(ended, errRoleChanged)
 	m, err := openMembership(withLogger(ctx, n.log), cfg, n.log, n.listener.Next(), advertise, clone.Original, n.unlock)
 	if err != nil {
 		return err

@@ -34,14 +34,15 @@ import (
 
 // simulation is a cluster whose calls are encoded, counted, and handed over in memory.
 type simulation struct {
-	t       *testing.T
-	store   *store.MemoryStore
-	nodes   sync.Map // *simulatedNode by ID
-	tasks   int
-	reach   func(peers.Reach) // of the nodes that are started from now on
-	file    string            // likewise
-	tunnels Tunnels           // likewise
-	loaded  chan struct{}     // likewise; nil if their stores can be read at once
+	t        *testing.T
+	store    *store.MemoryStore
+	nodes    sync.Map // *simulatedNode by ID
+	tasks    int
+	reach    func(peers.Reach) // of the nodes that are started from now on
+	file     string            // likewise
+	tunnels  Tunnels           // likewise
+	promoted bool              // likewise
+	loaded   chan struct{}     // likewise; nil if their stores can be read at once
 
 	calls, bytes, backends atomic.Int64
 }
@@ -74,7 +75,7 @@ func (s *simulation) start(id string, stored *store.MemoryStore, managers ...str
 		Self: id, Table: n, Conns: n, Reports: peers.NewReportSequence(id), Settings: peers.DefaultSettings(), Remotes: known,
 		Managers: func() []string { return managers }, Store: stored, Manager: stored != nil, Stale: n.stale.Load,
 		Index: n.index.Load, CatchUp: func(context.Context) bool { return !n.thawed.Load() },
-		Sockets: rpc.HostSockets{}, Reach: s.reach, Tunnels: s.tunnels, File: s.file, Log: slog.New(slog.DiscardHandler),
+		Sockets: rpc.HostSockets{}, Reach: s.reach, Tunnels: s.tunnels, File: s.file, Promoted: s.promoted, Log: slog.New(slog.DiscardHandler),
 	})
 	n.exchange.detector.Nodes = func() ([]peers.Peer, <-chan struct{}) { return nil, nil } // or it would open connections
 	s.nodes.Store(id, n)

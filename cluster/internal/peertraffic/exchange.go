@@ -77,6 +77,7 @@ type Config struct {
 	Senders  *senders.List     // learns from where the tunnel packets of other nodes come; optional, and needs Reach
 	Memory   *PathMemory       // optional
 	Moved    bool              // this node has just got another address
+	Promoted bool              // this node was a worker a moment ago
 	Conns    Conns
 	Sockets  rpc.Sockets
 	Remotes  remotes.Remotes

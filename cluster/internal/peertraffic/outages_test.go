@@ -142,6 +142,28 @@ func TestRestartWithoutManager(t *testing.T) {
 	}
 }
 
+func TestPromotedNodeKeepsVerdicts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := simulate(t, "a", "w")
+		a := s.start("a", nil, "m")
+		withdrawn, serving := s.addTask(a, "web", true), s.addTask(a, "web", true)
+		s.file = filepath.Join(t.TempDir(), "routes.json")
+		w := s.start("w", nil, "m")
+		a.setServing(withdrawn, false)
+		w.expect("as a worker", serving)
+		w.stop()
+		a.hangs.Store(true)
+		s.promoted, s.loaded = true, make(chan struct{})
+		w = s.start("w", s.store, "m")
+		time.Sleep(restoreAfter / 2)
+		close(s.loaded)
+		synctest.Wait()
+		if w.serves(withdrawn) || !w.serves(serving) {
+			t.Errorf("before the first poll, the withdrawn task gets traffic: %t, the other: %t", w.serves(withdrawn), w.serves(serving))
+		}
+	})
+}
+
 func TestSavedFiles(t *testing.T) {
 	const page = `"Page":{"Nodes":[{"ID":"a"}],"Entries":[{"NodeID":"a","Member":{"TaskID":"t","Serving":true,"Process":true}}]}}`
 	for content, want := range map[string][]string{`{"Self":"w",` + page: {"t"}, `{"Self":"other",` + page: nil, `{"Self":"w","Pa`: nil, "": nil} {

@@ -93,7 +93,11 @@ func (t *Exchange) restore(ctx context.Context) bool {
 	}
 	t.saved = nil
 	wait := restoreAfter
-	if t.Moved {
+	switch {
+	case t.Promoted:
+		// Its first directory has no reports, so every RUNNING task would get traffic until its node answers a poll.
+		wait = 0
+	case t.Moved:
 		wait = restoreAfterMove
 	}
 	bounded, cancel := context.WithTimeout(ctx, wait)
