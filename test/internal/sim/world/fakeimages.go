@@ -74,8 +74,13 @@ func (f fakeImages) Pull(ctx context.Context, ref, _ string, _ credentials.Regis
 	return f.Get(ref)
 }
 
-func (f fakeImages) Mount(context.Context, string, string) (string, error) {
+func (f fakeImages) Mount(_ context.Context, _, id string) (string, error) {
 	if err := f.d.m.write(); err != nil {
+		f.d.m.w.locked(func() {
+			if p := f.d.m.processes[id]; p != nil {
+				p.refusedRestart = true
+			}
+		})
 		return "", err
 	}
 	root := filepath.Join(f.d.m.w.Dir, "root")

@@ -35,6 +35,7 @@ type process struct {
 	exit               jail.Exit
 	done               chan struct{}
 	deleted            bool
+	refusedRestart     bool                   // a full disk has kept its container from starting again
 	accepted           uint64                 // how many requests
 	requests           []request              // see inFlight
 	workers            [workers]time.Time     // until when each is busy

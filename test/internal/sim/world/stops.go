@@ -50,7 +50,7 @@ func (p *process) checkResumed() {
 	stop.kept = slices.Delete(stop.kept, i, i+1)
 	nodeFailed := old.m.outOfTouch(stop.begun.Add(-reconnection)) || old.m.spec.down || old.givenUp()
 	mustLeave := old.m.spec.deadline != 0 || !old.m.takes(s.spec) || s.moved.After(stop.begun.Add(-patience))
-	if old.taskID != p.taskID && !old.outdated && !nodeFailed && !mustLeave {
+	if old.taskID != p.taskID && !old.outdated && !old.refusedRestart && !nodeFailed && !mustLeave {
 		s.w.broken(sim.KeepsContainer, "%v starts in the place of %v, which was only stopped", p, old)
 	}
 }
