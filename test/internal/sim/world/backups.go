@@ -18,6 +18,7 @@ import (
 type backup struct {
 	begun   time.Time
 	copying bool // the stop has succeeded, and the start is not yet asked for
+	ended   bool // its client has got the last answer to the start
 	rolls   bool // a deploy was under way, or had left an old task, when it began
 
 	// What has happened to the node since.
@@ -41,7 +42,7 @@ func (p *process) observeBackup() {
 func (w *world) backUp(step schedule.Step) {
 	for _, p := range w.tasksOf(step) {
 		ofCompose := p.isReplica() || p.service.spec.Has(schedule.Compose)
-		if !ofCompose || !p.m.awake() || !p.m.leaving.IsZero() || !p.signalled.IsZero() || p.backup != nil {
+		if !ofCompose || !p.m.awake() || !p.m.leaving.IsZero() || !p.signalled.IsZero() || p.backup != nil || p.awaitsEndOfBackup() {
 			w.logf("  not sent for %v", p)
 			continue
 		}
@@ -53,8 +54,16 @@ func (w *world) backUp(step schedule.Step) {
 			w.locked(func() { p.backup.copying = err == nil && !p.crashed() && p.m.daemon == d })
 			time.Sleep(step.For)
 			w.endBackup(p)
+			w.locked(func() { p.backup.ended = true })
 		})
 	}
+}
+
+// awaitsEndOfBackup reports whether the client of an earlier backup is still going to start the container of a process.
+func (p *process) awaitsEndOfBackup() bool {
+	return slices.ContainsFunc(p.service.processes, func(o *process) bool {
+		return o.taskID == p.taskID && o.backup != nil && !o.backup.ended
+	})
 }
 
 func withPatience(call func(context.Context) error) error {
