@@ -112,7 +112,8 @@ func (p *process) reset(through, by *machine) {
 	routed := func(o *process) bool {
 		return o != p && (slices.Contains(by.pool(s.name), o) || within(suspicion, o.knownTo[by]))
 	}
-	wanted := by == p.m || p.ordered.IsZero() && p.signalled.IsZero() && p.recovers().IsZero() && !p.unready() && !p.toldUnready
+	stops := !p.ordered.IsZero() || !p.signalled.IsZero() || p.backup != nil
+	wanted := by == p.m || !stops && p.recovers().IsZero() && !p.unready() && !p.toldUnready
 	knownToHaveEnded := !p.running() && (p.m.awake() || p.givenUp())
 	if wanted && !knownToHaveEnded && !slices.ContainsFunc(s.processes, routed) && !s.removing && !s.removed {
 		s.w.broken(sim.Connection, "%v resets a connection to %v, which is the last task", by.name, p)
