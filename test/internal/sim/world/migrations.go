@@ -3,6 +3,7 @@
 package world
 
 import (
+	"slices"
 	"time"
 
 	"github.com/moby/swarmkit/v2/manager/state/store"
@@ -21,6 +22,8 @@ type versions struct {
 	deployed int // the newest one that a step has named
 	removed  int // deployed, when the present service was created
 	migrated int // the newest one whose migration has completed, and counts for the present service
+
+	completed []int // all of these: a deploy may name a lower version than the last
 }
 
 func (w *world) versionsOf(name string) *versions {
@@ -38,7 +41,7 @@ func (w *world) noteVersion(step schedule.Step) {
 		if w.readSpecs(); w.serviceNamed(step.Service) == nil {
 			v.removed = v.deployed
 			if w.migrationDiffers(step.Service, version) {
-				v.migrated = 0
+				v.migrated, v.completed = 0, nil
 			}
 		}
 	}
@@ -75,6 +78,7 @@ func (p *process) migrate() {
 			} else if p.running() {
 				v := w.versionsOf(p.migrates)
 				v.migrated = max(v.migrated, p.revision[schedule.Version])
+				v.completed = append(v.completed, p.revision[schedule.Version])
 				p.end(0, "completes")
 			}
 		})
@@ -91,5 +95,6 @@ func (p *process) checkMigrated() {
 
 // migrationWasRefused reports whether full disks may have taken all attempts of the migration that the service lacks.
 func (s *service) migrationWasRefused() bool {
-	return s.w.versionsOf(s.name).migrated < s.spec[schedule.Version] && s.w.refusals() > operator.MigrationRetries
+	migrated := slices.Contains(s.w.versionsOf(s.name).completed, s.spec[schedule.Version])
+	return !migrated && s.w.refusals() > operator.MigrationRetries
 }
