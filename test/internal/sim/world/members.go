@@ -77,5 +77,10 @@ func (s *service) fewestReplicasFor(p *process) int {
 			fewest = min(fewest, spec[schedule.Replicas])
 		}
 	}
+	for _, asked := range s.scalings {
+		if !asked.sent.Before(p.planned) {
+			fewest = min(fewest, asked.replicas)
+		}
+	}
 	return fewest
 }

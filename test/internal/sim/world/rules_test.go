@@ -36,3 +36,19 @@ func TestDrainExcusesOnlyCrashesOnItsNode(t *testing.T) {
 		})
 	}
 }
+
+func TestScaleDownThatWasNeverRead(t *testing.T) {
+	replicas := func(n int) schedule.Setting { return schedule.Setting{Field: schedule.Replicas, Value: n} }
+	for _, refused := range []bool{false, true} {
+		s := newService(schedule.Default.With(replicas(3), schedule.Setting{Field: schedule.Volume, Value: schedule.NamedVolume}))
+		p := s.addProcess(s.w.machines[0])
+		p.slot, p.surplus = 2, true
+		takeBack := s.announce(schedule.Step{Op: schedule.Scale, Settings: []schedule.Setting{replicas(1)}})
+		if refused {
+			takeBack()
+		}
+		if s.checkRemovedSlot(p); s.w.failed != refused {
+			t.Errorf("refused: %t; the rule is broken: %t", refused, s.w.failed)
+		}
+	}
+}

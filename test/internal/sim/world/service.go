@@ -17,6 +17,7 @@ type service struct {
 	spec              schedule.Service
 	specs             []schedule.Service // all so far
 	specTimes         []time.Time        // when each was read
+	scalings          []scaling          // all that were not refused
 	filledForSole     bool               // the preset has added the probe setting of a single replica with data
 	changed           time.Time          // by the last command or rollback
 	paused            bool               // a failure had paused its update when it was last scaled
@@ -45,6 +46,12 @@ type service struct {
 	cancelled    bool   // the operator has stopped it, which ends a deploy
 	askedBack    bool   // the operator waits for the answer to a rollback
 	migrationRun uint64 // the last run of its migration, if it is schedule.Stacked
+}
+
+// scaling is a schedule.Scale. If its leader is lost, it can take effect just before the next command, and never be read.
+type scaling struct {
+	sent     time.Time
+	replicas int
 }
 
 func (w *world) service(id string) *service {
@@ -78,6 +85,9 @@ func (s *service) announce(step schedule.Step) (refused func()) {
 	case schedule.Scale:
 		resumes := spec.With(step.Settings...) == spec // as any update with an unchanged spec does
 		s.paused = !resumes && (s.paused || s.showsPause)
+		earlier := s.scalings
+		s.scalings = append(earlier, scaling{time.Now(), spec.With(step.Settings...)[schedule.Replicas]})
+		return func() { s.scalings = earlier }
 	case schedule.Update:
 		s.paused = false
 	case schedule.Rollback:
