@@ -54,11 +54,8 @@ type payload[Stored, Shown, Spec any] struct {
 	created func(Shown) time.Time
 }
 
-// payloadFilters holds SwarmKit's filters for lists.
-type payloadFilters struct {
-	Names, NamePrefixes, IDPrefixes []string
-	Labels                          map[string]string
-}
+// payloadFilters holds SwarmKit's filters for lists. Those of configs have the same fields.
+type payloadFilters = api.ListSecretsRequest_Filters
 
 func (p *payload[Stored, Shown, Spec]) routes(r httpx.Router) {
 	managers := r.ManagersOnly()
@@ -170,9 +167,7 @@ func secrets(control func() api.ControlClient, founder access.Founder) *payload[
 	return &payload[api.Secret, swarm.Secret, swarm.SecretSpec]{
 		what: "secret", cluster: founder, filters: []string{"id", "name", "names", "label"},
 		list: func(ctx context.Context, f payloadFilters) ([]*api.Secret, error) {
-			resp, err := control().ListSecrets(ctx, &api.ListSecretsRequest{Filters: &api.ListSecretsRequest_Filters{
-				Names: f.Names, NamePrefixes: f.NamePrefixes, IDPrefixes: f.IDPrefixes, Labels: f.Labels,
-			}}, objects.AnySize)
+			resp, err := control().ListSecrets(ctx, &api.ListSecretsRequest{Filters: &f}, objects.AnySize)
 			if err != nil {
 				return nil, err
 			}
@@ -225,9 +220,7 @@ func configs(control func() api.ControlClient, founder access.Founder) *payload[
 	return &payload[api.Config, swarm.Config, swarm.ConfigSpec]{
 		what: "config", cluster: founder, filters: []string{"id", "name", "label"},
 		list: func(ctx context.Context, f payloadFilters) ([]*api.Config, error) {
-			resp, err := control().ListConfigs(ctx, &api.ListConfigsRequest{Filters: &api.ListConfigsRequest_Filters{
-				Names: f.Names, NamePrefixes: f.NamePrefixes, IDPrefixes: f.IDPrefixes, Labels: f.Labels,
-			}}, objects.AnySize)
+			resp, err := control().ListConfigs(ctx, &api.ListConfigsRequest{Filters: (*api.ListConfigsRequest_Filters)(&f)}, objects.AnySize)
 			if err != nil {
 				return nil, err
 			}
