@@ -140,6 +140,14 @@ func Status(err error) int {
 	return http.StatusInternalServerError
 }
 
+// Result responds with 200 and v as JSON, unless err is set.
+func Result(w http.ResponseWriter, v any, err error) error {
+	if err != nil {
+		return err
+	}
+	return WriteJSON(w, http.StatusOK, v)
+}
+
 // NoContent responds with 204, unless err is set.
 func NoContent(w http.ResponseWriter, err error) error {
 	if err == nil {

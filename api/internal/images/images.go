@@ -153,10 +153,7 @@ func (h *Handler) inspect(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	out, err := imageJSON(img, h.Images.Driver(""), httpx.Version(r))
-	if err != nil {
-		return err
-	}
-	return httpx.WriteJSON(w, http.StatusOK, out)
+	return httpx.Result(w, out, err)
 }
 
 func (h *Handler) history(w http.ResponseWriter, r *http.Request) error {
@@ -203,10 +200,7 @@ func (h *Handler) remove(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	removed, err := h.Remover.Remove(r.Context(), img, name, httpx.QueryBool(r, "force"), httpx.QueryBool(r, "noprune"))
-	if err != nil {
-		return err
-	}
-	return httpx.WriteJSON(w, http.StatusOK, removed)
+	return httpx.Result(w, removed, err)
 }
 
 // prune removes untagged images, or with dangling=false all unused ones.

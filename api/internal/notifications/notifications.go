@@ -48,10 +48,7 @@ func (h *Handler) Routes(r httpx.Router) {
 	})
 	r.Post(path+"/test", func(w http.ResponseWriter, r *http.Request) error {
 		d, err := h.Notifier.Test(r.Context())
-		if err != nil {
-			return err
-		}
-		return httpx.WriteJSON(w, http.StatusOK, d)
+		return httpx.Result(w, d, err)
 	})
 }
 
@@ -61,10 +58,7 @@ func (h *Handler) incidents(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	list, err := h.Notifier.Incidents(r.Context(), since, r.URL.Query()["service"])
-	if err != nil {
-		return err
-	}
-	return httpx.WriteJSON(w, http.StatusOK, list)
+	return httpx.Result(w, list, err)
 }
 
 func (h *Handler) availability(w http.ResponseWriter, r *http.Request) error {
@@ -73,10 +67,7 @@ func (h *Handler) availability(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	all, err := h.Notifier.Availability(r.Context(), since, r.URL.Query()["service"])
-	if err != nil {
-		return err
-	}
-	return httpx.WriteJSON(w, http.StatusOK, all)
+	return httpx.Result(w, all, err)
 }
 
 func parseSince(r *http.Request) (time.Time, error) {
@@ -105,10 +96,7 @@ func (h *Handler) unmute(w http.ResponseWriter, r *http.Request) error {
 
 func (h *Handler) show(w http.ResponseWriter, r *http.Request) error {
 	shown, err := h.Notifier.Show(r.Context())
-	if err != nil {
-		return err
-	}
-	return httpx.WriteJSON(w, http.StatusOK, shown)
+	return httpx.Result(w, shown, err)
 }
 
 func (h *Handler) apply(w http.ResponseWriter, r *http.Request, c notify.Change) error {
@@ -129,9 +117,6 @@ func (h *Handler) NodeRoutes(r httpx.Router) {
 	})
 	r.ManagersOnly().Post(notify.TestPath, func(w http.ResponseWriter, r *http.Request) error {
 		d, err := h.Notifier.TestHere(r.Context())
-		if err != nil {
-			return err
-		}
-		return httpx.WriteJSON(w, http.StatusOK, d)
+		return httpx.Result(w, d, err)
 	})
 }

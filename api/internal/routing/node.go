@@ -64,10 +64,7 @@ func (h *Handler) NodeRoutes(r httpx.Router) {
 			return err
 		}
 		own, err := h.report(r.Context(), q)
-		if err != nil {
-			return err
-		}
-		return httpx.WriteJSON(w, http.StatusOK, own)
+		return httpx.Result(w, own, err)
 	})
 }
 

@@ -31,10 +31,7 @@ func (h *Handler) healthExplain(w http.ResponseWriter, r *http.Request) error {
 	spec.Name = cmp.Or(spec.Name, "unnamed")
 	h.Admit.ApplyPreset(&spec, nil)
 	e, err := h.explain(&spec)
-	if err != nil {
-		return err
-	}
-	return httpx.WriteJSON(w, http.StatusOK, &e)
+	return httpx.Result(w, &e, err)
 }
 
 // explain checks a spec as create does, and computes the detection times of its probe.

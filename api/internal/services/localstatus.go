@@ -11,8 +11,5 @@ import (
 // localStatus returns the diagnoses of this node's own tasks, while it has no other source.
 func (h *Handler) localStatus(w http.ResponseWriter, r *http.Request) error {
 	status, err := h.Examiner.Local(r.Context(), h.Admit.NodeName, h.Evidence, r.URL.Query()["service"]...)
-	if err != nil {
-		return err
-	}
-	return httpx.WriteJSON(w, http.StatusOK, &status)
+	return httpx.Result(w, &status, err)
 }

@@ -85,10 +85,7 @@ func (h *Handler) preview(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	preview, err := h.previewOf(admitted, current)
-	if err != nil {
-		return err
-	}
-	return httpx.WriteJSON(w, http.StatusOK, preview)
+	return httpx.Result(w, preview, err)
 }
 
 // previewOf returns what writing an admitted spec would change.

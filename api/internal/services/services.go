@@ -215,10 +215,7 @@ func (h *Handler) inspect(w http.ResponseWriter, r *http.Request) error {
 		svc = resp.Service
 	}
 	shown, err := h.renderer()(svc)
-	if err != nil {
-		return err
-	}
-	return httpx.WriteJSON(w, http.StatusOK, shown)
+	return httpx.Result(w, shown, err)
 }
 
 func (h *Handler) remove(_ http.ResponseWriter, r *http.Request) error {

@@ -156,10 +156,7 @@ func (h *Handler) inspectTask(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	shown, err := h.newTaskView(onlooker).render(t, time.Now())
-	if err != nil {
-		return err
-	}
-	return httpx.WriteJSON(w, http.StatusOK, shown)
+	return httpx.Result(w, shown, err)
 }
 
 // render renders a task. It hides what the orchestrator and the allocator keep on

@@ -207,10 +207,7 @@ func writeProgress(w http.ResponseWriter, operate func(volumeops.Report) error) 
 func serveList(list func(context.Context) ([]volumeapi.Volume, error)) httpx.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		volumes, err := list(r.Context())
-		if err != nil {
-			return err
-		}
-		return httpx.WriteJSON(w, http.StatusOK, volumes)
+		return httpx.Result(w, volumes, err)
 	}
 }
 
