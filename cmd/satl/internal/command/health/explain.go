@@ -3,7 +3,6 @@
 package health
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -15,38 +14,15 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/cli/command/service"
-	"github.com/docker/docker/api/types/swarm"
-	"github.com/docker/docker/client"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"satld/api/satl"
 	"satld/cmd/satl/internal/apiclient"
+	"satld/cmd/satl/internal/cmdtree"
 	"satld/cmd/satl/internal/labelflag"
 	"satld/cmd/satl/internal/output"
 )
-
-// specClient is a client that keeps the spec of a new service and does not create it.
-type specClient struct {
-	client.APIClient
-	spec *swarm.ServiceSpec
-}
-
-// errNotCreated is the result of each create with a specClient.
-var errNotCreated = errors.New("not created")
-
-func (c specClient) ServiceCreate(_ context.Context, spec swarm.ServiceSpec, _ swarm.ServiceCreateOptions) (swarm.ServiceCreateResponse, error) {
-	*c.spec = spec
-	return swarm.ServiceCreateResponse{}, errNotCreated
-}
-
-// specCli is docker's command line with a specClient.
-type specCli struct {
-	command.Cli
-	spec swarm.ServiceSpec
-}
-
-func (c *specCli) Client() client.APIClient { return specClient{c.Cli.Client(), &c.spec} }
 
 // notInSpec are the flags of service create that do not change the spec.
 var notInSpec = []string{"detach", "quiet", "with-registry-auth", "no-resolve-image"}
@@ -54,11 +30,7 @@ var notInSpec = []string{"detach", "quiet", "with-registry-auth", "no-resolve-im
 // newExplain returns `satl health explain`. It takes all flags of service create,
 // and creates nothing.
 func newExplain(docker command.Cli) *cobra.Command {
-	captured := &specCli{Cli: docker}
-	cmd, _, err := service.NewServiceCommand(captured).Find([]string{"create"})
-	if err != nil {
-		panic(err) // docker/cli always has this command
-	}
+	cmd := cmdtree.Find(service.NewServiceCommand(dryCli{docker}), "create")
 	cmd.Parent().RemoveCommand(cmd)
 	labelflag.Take(cmd, docker)
 	cmd.Use = "explain SERVICE | OPTIONS IMAGE [COMMAND] [ARG...]"
@@ -89,10 +61,12 @@ options, image and command of 'satl service create' instead; nothing is created.
 			}
 			e = s.Explain
 		} else {
-			if err := inner(cmd, args); !errors.Is(err, errNotCreated) {
+			err := inner(cmd, args)
+			unsent, ok := errors.AsType[*unsentSpec](err)
+			if !ok {
 				return err
 			}
-			if err := apiclient.Call(cmd.Context(), docker, http.MethodPost, "/health/explain", captured.spec, &e); err != nil {
+			if err := apiclient.Call(cmd.Context(), docker, http.MethodPost, "/health/explain", unsent.spec, &e); err != nil {
 				return err
 			}
 		}

@@ -30,20 +30,24 @@ import (
 	"satld/internal/util/escape"
 )
 
-// unsentUpdate is the error of an update that a dryCli has not sent.
-type unsentUpdate struct{ spec swarm.ServiceSpec }
+// unsentSpec is the error of a request that a dryCli has not sent.
+type unsentSpec struct{ spec swarm.ServiceSpec }
 
-func (*unsentUpdate) Error() string { return "not updated" }
+func (*unsentSpec) Error() string { return "not sent" }
 
-// dryCli is docker's command line with a client that updates no service.
+// dryCli is docker's command line with a client that neither creates nor updates a service.
 type dryCli struct{ command.Cli }
 
 func (c dryCli) Client() client.APIClient { return dryClient{c.Cli.Client()} }
 
 type dryClient struct{ client.APIClient }
 
+func (dryClient) ServiceCreate(_ context.Context, spec swarm.ServiceSpec, _ swarm.ServiceCreateOptions) (swarm.ServiceCreateResponse, error) {
+	return swarm.ServiceCreateResponse{}, &unsentSpec{spec}
+}
+
 func (dryClient) ServiceUpdate(_ context.Context, _ string, _ swarm.Version, spec swarm.ServiceSpec, _ swarm.ServiceUpdateOptions) (swarm.ServiceUpdateResponse, error) {
-	return swarm.ServiceUpdateResponse{}, &unsentUpdate{spec}
+	return swarm.ServiceUpdateResponse{}, &unsentSpec{spec}
 }
 
 // probeFlags are the flags of `service update` that change a task's probes.
@@ -85,7 +89,7 @@ func (p probeFlags) apply(ctx context.Context, name string) (*swarm.ServiceSpec,
 	}
 	p.update.SetContext(ctx)
 	err := p.update.RunE(p.update, []string{name})
-	if unsent := new(unsentUpdate); errors.As(err, &unsent) {
+	if unsent := new(unsentSpec); errors.As(err, &unsent) {
 		return &unsent.spec, nil
 	}
 	return nil, err
