@@ -56,10 +56,7 @@ func newNotifySet(docker command.Cli) *cobra.Command {
 		if hook.Receiver, err = receiver(args); err != nil {
 			return err
 		}
-		if err := apiclient.Call(cmd.Context(), docker, http.MethodPut, notificationsPath+"/webhook", hook, nil); err != nil {
-			return err
-		}
-		return showNotifications(cmd, docker, "")
+		return changeNotifications(cmd, docker, http.MethodPut, "/webhook", hook)
 	}
 	return cmd
 }
@@ -80,10 +77,7 @@ func newNotifyHeartbeat(docker command.Cli) *cobra.Command {
 		if beat.Receiver, err = receiver(args); err != nil {
 			return err
 		}
-		if err := apiclient.Call(cmd.Context(), docker, http.MethodPut, notificationsPath+"/heartbeat", beat, nil); err != nil {
-			return err
-		}
-		return showNotifications(cmd, docker, "")
+		return changeNotifications(cmd, docker, http.MethodPut, "/heartbeat", beat)
 	}
 	return cmd
 }
@@ -239,10 +233,7 @@ func newNotifyMute(docker command.Cli) *cobra.Command {
 			if !ok {
 				return fmt.Errorf("%q is no duration: begin with one such as 30m, 2h or 1d", args[0])
 			}
-			if err := apiclient.Call(cmd.Context(), docker, http.MethodPost, notificationsPath+"/mutes", satl.MuteRequest{Services: args[1:], For: span}, nil); err != nil {
-				return err
-			}
-			return showNotifications(cmd, docker, "")
+			return changeNotifications(cmd, docker, http.MethodPost, "/mutes", satl.MuteRequest{Services: args[1:], For: span})
 		},
 	}
 }
@@ -251,10 +242,15 @@ func newNotifyUnmute(docker command.Cli) *cobra.Command {
 	return &cobra.Command{
 		Use: "unmute [SERVICE|STACK...]", Short: "End the mutes of these services, or all",
 		RunE: func(cmd *cobra.Command, services []string) error {
-			if err := apiclient.Call(cmd.Context(), docker, http.MethodDelete, notificationsPath+"/mutes?"+url.Values{"service": services}.Encode(), nil, nil); err != nil {
-				return err
-			}
-			return showNotifications(cmd, docker, "")
+			return changeNotifications(cmd, docker, http.MethodDelete, "/mutes?"+url.Values{"service": services}.Encode(), nil)
 		},
 	}
+}
+
+// changeNotifications sends a change, and shows the settings after it.
+func changeNotifications(cmd *cobra.Command, docker command.Cli, method, path string, in any) error {
+	if err := apiclient.Call(cmd.Context(), docker, method, notificationsPath+path, in, nil); err != nil {
+		return err
+	}
+	return showNotifications(cmd, docker, "")
 }

@@ -21,22 +21,16 @@ import (
 // showPortAddresses makes the default table of a list of services show the addresses of ports,
 // where docker's has * for all. The formats that scripts choose stay as they are.
 func showPortAddresses(c *cobra.Command, docker command.Cli) {
-	inner := c.RunE
-	c.RunE = func(cmd *cobra.Command, args []string) error {
+	cmdtree.RunBefore(c, func(cmd *cobra.Command, _ []string) error {
 		if cmdtree.IsSet(cmd, "quiet") || cmd.Flags().Changed("format") || docker.ConfigFile().ServicesFormat != "" {
-			return inner(cmd, args)
+			return nil
 		}
 		bound, err := PortsWithAddresses(cmd.Context(), docker)
-		if err != nil {
+		if err != nil || len(bound) == 0 {
 			return err
 		}
-		if len(bound) > 0 {
-			if err := cmd.Flags().Set("format", tableWith(bound)); err != nil {
-				return err
-			}
-		}
-		return inner(cmd, args)
-	}
+		return cmd.Flags().Set("format", tableWith(bound))
+	})
 }
 
 // PortsWithAddresses returns the column PORTS of the services that have a port on one address, by their short IDs.

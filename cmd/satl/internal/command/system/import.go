@@ -25,6 +25,7 @@ import (
 	"satld/cmd/satl/importer"
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/cmdtree"
+	"satld/cmd/satl/internal/deployment"
 	"satld/cmd/satl/internal/output"
 )
 
@@ -93,12 +94,7 @@ Without --from, create an image from a tarball, as 'satl image import'.`
 		}
 		defer source.Close()
 		i.Options.Names, i.Source, i.Target = args, source, docker.Client()
-		i.Satld = func(ctx context.Context, method, path string, in, out any) error {
-			return apiclient.Call(ctx, docker, method, path, in, out)
-		}
-		i.Auth = func(image string) (string, error) {
-			return command.RetrieveAuthTokenFromImage(docker.ConfigFile(), image)
-		}
+		i.Satld, i.Auth = deployment.NewDaemon(docker).Call, apiclient.SavedLogin(docker)
 		i.Progress = func(text string) { fmt.Fprintln(docker.Out(), output.Printable(text)) }
 		ctx := cmd.Context()
 		if !*dryRun {
