@@ -148,8 +148,7 @@ func TestVersionsCommand(t *testing.T) {
 		{Version: 1, Image: "app:1", State: "previous", Running: 2},
 	}}})
 	expect(t, d, 0, []string{
-		"VERSION   IMAGE   STATE      RUNNING   FAILED   UPDATE\n", "12        app:2   current    1         1 task   paused: update paused due to failure\n",
-		"1         app:1   previous   2         -", "version 12, web.2 (task t9 on vm), About a minute ago: failed health_gate\n  No route at the health path.\n",
+		"version 12, web.2 (task t9 on vm), About a minute ago: failed health_gate\n  No route at the health path.\n",
 	}, nil, "service", "versions", "web")
 	expect(t, d, 0, []string{"12\n1\n"}, nil, "service", "versions", "-q", "web")
 	expect(t, d, 0, []string{`"ended_early": true`}, nil, "service", "versions", "--reports", "web")

@@ -43,7 +43,7 @@ func TestOutputCannotControlTheTerminal(t *testing.T) {
 		"GET /satl/v1/services/web/health": satl.Health{Name: raw, Budget: budget, Tasks: []satl.TaskHealth{{Name: raw, Node: raw, Verdict: raw, Why: raw, Flapping: raw}}},
 		"GET /satl/v1/services/web/versions": satl.Versions{Name: raw, Versions: []satl.Version{{
 			Image: raw, Update: &swarm.UpdateStatus{State: "paused", Message: raw}, Reports: []satl.Report{{Node: raw, Record: record}},
-		}}},
+		}}, Revisions: []satl.Revision{{Image: raw, Reason: raw, Changes: []string{raw}}}},
 	})
 	for _, line := range []string{"apps", "apps -q", "apps shop", "health web", "health explain web", "service versions --reports web", "status", "status web", "volume ls"} {
 		stdout, stderr, _ := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, strings.Fields(line)...)

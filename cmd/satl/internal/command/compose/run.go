@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
-	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
 	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/cli/cli/streams"
@@ -19,7 +18,6 @@ import (
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/deployment"
-	"satld/cmd/satl/internal/output"
 	"satld/cmd/satl/internal/projectimage"
 	"satld/cmd/satl/internal/taskrun"
 	"satld/internal/model/oneoff"
@@ -58,10 +56,7 @@ func (r *composeRun) run(cmd *cobra.Command, source *compose.Source, service str
 		}
 		fromFile := *r.command
 		fromFile.Request.Spec = &spec
-		if exit, err := fromFile.Run(cmd, r.docker, oneoff.FromSpec, args); !errdefs.IsNotFound(err) {
-			return exit, err
-		}
-		output.PrintLine(r.docker.Err(), "WARNING: this satld is too old to use the file, so the command gets the settings of the deployed service")
+		return fromFile.Run(cmd, r.docker, oneoff.FromSpec, args)
 	}
 	services, err := selectServices(ctx, r.docker, source.Name, []string{service})
 	if err != nil {

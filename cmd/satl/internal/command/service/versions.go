@@ -90,29 +90,9 @@ func revisionTable(v satl.Versions, now time.Time) output.Table {
 	return table
 }
 
-// versionTable lists what a daemon without revisions knows.
-func versionTable(v satl.Versions) output.Table {
-	table := output.NewTable("VERSION", "IMAGE", "STATE", "RUNNING", "FAILED", "UPDATE")
-	for _, version := range v.Versions {
-		update := ""
-		if u := version.Update; u != nil && u.State != "" {
-			update = strings.TrimSuffix(fmt.Sprintf("%s: %s", u.State, u.Message), ": ")
-		}
-		failed := "-"
-		if version.Failed {
-			failed = output.Plural(len(version.Reports), "task")
-		}
-		table.Add(fmt.Sprint(version.Version), shortDigest(version.Image), version.State, fmt.Sprint(version.Running), failed, update)
-	}
-	return table
-}
-
 func printVersions(out io.Writer, v satl.Versions, full bool, now time.Time) error {
-	table := versionTable(v)
-	if len(v.Revisions) > 0 {
-		table = revisionTable(v, now)
-	}
-	if err := table.Print(out, output.WrapLast(), output.Below("CHANGES"), output.Below("UPDATE"), output.Below("IMAGE"), output.Drop("CREATED")); err != nil {
+	table := revisionTable(v, now)
+	if err := table.Print(out, output.WrapLast(), output.Below("CHANGES"), output.Below("IMAGE"), output.Drop("CREATED")); err != nil {
 		return err
 	}
 	for _, r := range slices.Backward(v.Revisions) {
