@@ -7,8 +7,6 @@ package imagecopy
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -21,6 +19,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/distribution/reference"
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/opencontainers/go-digest"
 	"golang.org/x/sync/errgroup"
 
 	"satld/cluster/nodeapi"
@@ -158,7 +157,7 @@ func (h holder) copyTo(ctx context.Context, target nodeapi.Node, ref string, sta
 //
 // Everything that a node sends is verified against the image's ID. That a registry's digest means this ID
 // is verified by the manifests. Only managers are trusted without them.
-func (c *Copier) find(ctx context.Context, ref, digest string, except []string) (found holder, err error) {
+func (c *Copier) find(ctx context.Context, ref, wanted string, except []string) (found holder, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var mu sync.Mutex
@@ -167,7 +166,7 @@ func (c *Copier) find(ctx context.Context, ref, digest string, except []string) 
 	group.SetLimit(askedAtOnce)
 	for _, n := range c.others(except) {
 		group.Go(func() error {
-			h, err := c.ask(ctx, n.ID, ref, digest)
+			h, err := c.ask(ctx, n.ID, ref, wanted)
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
@@ -210,22 +209,21 @@ func (c *Copier) others(except []string) []*api.Node {
 	return nodes
 }
 
-// ask asks a node for the config of an image, and for its manifests unless digest is its ID.
-func (c *Copier) ask(ctx context.Context, nodeID, ref, digest string) (h holder, err error) {
+// ask asks a node for the config of an image, and for its manifests unless the wanted digest is its ID.
+func (c *Copier) ask(ctx context.Context, nodeID, ref, wanted string) (h holder, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	if h.Node, err = nodeapi.Find(c.cluster, nodeID); err != nil {
 		return h, err
 	}
 	err = h.Ask(ctx, http.MethodGet, pathConfig, url.Values{"image": {ref}}, nil, &h.config)
-	sum := sha256.Sum256(h.config)
-	h.id = "sha256:" + hex.EncodeToString(sum[:])
-	if err != nil || h.id == digest {
+	h.id = digest.FromBytes(h.config).String()
+	if err != nil || h.id == wanted {
 		return h, err
 	}
 	var m image.Manifests
 	if h.unproven = h.Ask(ctx, http.MethodGet, pathManifests, url.Values{"image": {ref}}, nil, &m); h.unproven == nil {
-		h.unproven = m.Verify(digest, h.id)
+		h.unproven = m.Verify(wanted, h.id)
 	}
 	if h.unproven == nil {
 		h.manifests = m

@@ -3,6 +3,7 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"strings"
@@ -84,10 +85,7 @@ func (v ServiceView) PlaceName(slot uint64, nodeID string) string {
 	if slot != 0 {
 		return "slot " + strconv.FormatUint(slot, 10)
 	}
-	if host := v.Host(nodeID); host != "" {
-		return "node " + host
-	}
-	return "node " + nodeID
+	return "node " + cmp.Or(v.Host(nodeID), nodeID)
 }
 
 // Flapping returns the data by which healthcheck.Flap decides whether a slot, or a node

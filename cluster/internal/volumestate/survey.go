@@ -47,7 +47,7 @@ func (s Source) equal(o Source) bool {
 
 // surveyor describes the paths that this node's tasks mount, and those that the leader asks about.
 type surveyor struct {
-	binds     Binds // may be nil
+	binds     Binds
 	boot      string
 	log       *slog.Logger
 	inspector hostdir.Inspector
