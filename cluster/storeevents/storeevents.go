@@ -213,12 +213,17 @@ func budgetEvent(now, before *api.Task) (m dockerevents.Message, ok bool) {
 	}
 	attributes := nameAttribute(now.ServiceAnnotations)
 	attributes["spent"], attributes["task"], attributes["error"] = spent, now.ID, now.Status.Err
-	if now.Slot != 0 {
-		attributes["slot"] = strconv.FormatUint(now.Slot, 10)
+	return slotEvent(actionBudgetExhausted, now, now.Meta.UpdatedAt, attributes), true
+}
+
+// slotEvent returns an event about the slot of a task, or about its node in a global service.
+func slotEvent(action dockerevents.Action, t *api.Task, at *gogotypes.Timestamp, attributes map[string]string) dockerevents.Message {
+	if t.Slot != 0 {
+		attributes["slot"] = strconv.FormatUint(t.Slot, 10)
 	} else {
-		attributes["node"] = now.NodeID
+		attributes["node"] = t.NodeID
 	}
-	return clusterEvent(dockerevents.ServiceEventType, actionBudgetExhausted, now.ServiceID, now.Meta.UpdatedAt, attributes), true
+	return clusterEvent(dockerevents.ServiceEventType, action, t.ServiceID, at, attributes)
 }
 
 // ActionBudgetLow is the event for a slot that has almost used up its restart
@@ -255,12 +260,6 @@ func (w *Watcher) WarnOfFlapping(t *api.Task, warned WarnedAt, now time.Time) {
 	warned[key] = now
 	name := view.Service.Spec.Annotations.Name
 	w.Log.Warn("restart budget low", "name", name, "slot", t.Slot, "task_id", t.ID, "warning", warning)
-	m := clusterEvent(dockerevents.ServiceEventType, ActionBudgetLow, t.ServiceID, t.Meta.CreatedAt,
-		map[string]string{"name": name, "task": t.ID, "warning": escape.Line(warning)})
-	if t.Slot != 0 {
-		m.Actor.Attributes["slot"] = strconv.FormatUint(t.Slot, 10)
-	} else {
-		m.Actor.Attributes["node"] = t.NodeID
-	}
-	w.Events.Publish(m)
+	attributes := map[string]string{"name": name, "task": t.ID, "warning": escape.Line(warning)}
+	w.Events.Publish(slotEvent(ActionBudgetLow, t, t.Meta.CreatedAt, attributes))
 }
