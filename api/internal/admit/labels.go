@@ -52,7 +52,7 @@ var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, app
 // with its value ("must be ..."), or "". Packages healthcheck and jail check the labels
 // of containers.
 var serviceLabels = map[string]func(value string) string{
-	preset.Label:                        checkPreset,
+	preset.Label:                        oneOf(preset.Production, preset.None),
 	taskopts.LabelIgnored:               checkedTogether,
 	volumeapi.LabelShared:               checkBoolean,
 	facts.Label:                         checkedTogether,
@@ -66,15 +66,15 @@ var serviceLabels = map[string]func(value string) string{
 	healthcheck.LabelDrain:              checkDrain,
 	healthcheck.LabelReplaceParallelism: checkParallelism,
 	healthcheck.LabelRequires:           checkedTogether,
-	swarmspec.LabelProxyProtocol:        checkProxyProtocol,
+	swarmspec.LabelProxyProtocol:        oneOf("v2"),
 	portaddr.Label:                      checkedTogether,
 	jobrun.LabelSchedule:                checkSchedule,
-	jobrun.LabelMissed:                  checkMissed,
+	jobrun.LabelMissed:                  oneOf("run", "skip"),
 	orchestrator.LabelOverdue:           checkTimeLimit,
 	jobrun.LabelTimeout:                 checkTimeLimit,
 	depends.LabelAfter:                  checkAfter,
 	orchestrator.LabelRebalance:         checkBoolean,
-	traits.LabelBindPlacement:           checkBindPlacement,
+	traits.LabelBindPlacement:           oneOf(volumeapi.PlaceAnywhere),
 	traits.LabelCanaries:                checkedTogether,
 	swarmspec.LabelCanaryTraffic:        checkedTogether,
 	swarmspec.LabelPromoteAfter:         checkedTogether,
@@ -82,11 +82,16 @@ var serviceLabels = map[string]func(value string) string{
 	restart.LabelResetAfter:             checkBackoff,
 }
 
-func checkBoolean(value string) string {
-	if value == "true" || value == "false" {
-		return ""
+var checkBoolean = oneOf("true", "false")
+
+// oneOf returns the check of a label with fixed values.
+func oneOf(values ...string) func(string) string {
+	return func(value string) string {
+		if slices.Contains(values, value) {
+			return ""
+		}
+		return fmt.Sprintf("must be %s, not %q", strings.Join(values, " or "), value)
 	}
-	return fmt.Sprintf("must be true or false, not %q", value)
 }
 
 // checkDrain checks the time between withdrawal and stop.
@@ -95,14 +100,6 @@ func checkDrain(value string) string {
 		return ""
 	}
 	return fmt.Sprintf("must be a duration from 0s to %v, such as 5s, not %q", maxDrain, value)
-}
-
-// checkProxyProtocol checks the version of the PROXY protocol.
-func checkProxyProtocol(value string) string {
-	if value == "v2" {
-		return ""
-	}
-	return fmt.Sprintf("must be v2, not %q", value)
 }
 
 // checkParallelism checks how many tasks may be replaced at a time.
@@ -259,13 +256,6 @@ func checkSchedule(value string) string {
 		return fmt.Sprintf("must be a schedule such as \"0 3 * * *\" or @daily, not %q: %v", value, err)
 	}
 	return ""
-}
-
-func checkMissed(value string) string {
-	if value == "run" || value == "skip" {
-		return ""
-	}
-	return fmt.Sprintf("must be run or skip, not %q", value)
 }
 
 func checkTimeLimit(value string) string {

@@ -22,13 +22,6 @@ import (
 	"satld/internal/store/storepeek"
 )
 
-func checkPreset(value string) string {
-	if value == preset.Production || value == preset.None {
-		return ""
-	}
-	return fmt.Sprintf("must be %s or %s, not %q", preset.Production, preset.None, value)
-}
-
 // presetTarget is a spec, with what else decides about its defaults.
 type presetTarget struct {
 	*swarm.ServiceSpec

@@ -98,13 +98,11 @@ func Availability(a swarm.NodeAvailability) (api.NodeSpec_Availability, error) {
 // means that the client did not change the setting.
 func Swarm(spec, current *swarm.Spec) error {
 	spec.Name = cmp.Or(spec.Name, current.Name)
-	for _, label := range []string{swarmspec.LabelNameVIP, healthcheck.LabelEject} {
-		if value, set := spec.Labels[label]; set && checkBoolean(value) != "" {
-			return fault.Invalid("label %s %s", label, checkBoolean(value))
+	for _, label := range []string{swarmspec.LabelNameVIP, healthcheck.LabelEject, preset.Label} {
+		value, set := spec.Labels[label]
+		if wrong := serviceLabels[label](value); set && wrong != "" {
+			return fault.Invalid("label %s %s", label, wrong)
 		}
-	}
-	if value, set := spec.Labels[preset.Label]; set && checkPreset(value) != "" {
-		return fault.Invalid("label %s %s", preset.Label, checkPreset(value))
 	}
 	switch {
 	case spec.Name != current.Name:
