@@ -33,14 +33,6 @@ func admitCanaries(spec *swarm.ServiceSpec) error {
 	return nil
 }
 
-// admitCanariesOnHost refuses the canaries that cannot work in the host network.
-func admitCanariesOnHost(spec *swarm.ServiceSpec) error {
-	if c := canariesOf(spec.Labels); c.Count > 0 && c.Traffic == swarmspec.CanaryStandby {
-		return fault.Invalid("label %s=%s cannot be used in the host network: clients reach its tasks directly", swarmspec.LabelCanaryTraffic, c.Traffic)
-	}
-	return nil
-}
-
 // canariesOf reads labels that admitCanaries has checked.
 func canariesOf(labels map[string]string) swarmspec.Canaries {
 	c, _ := swarmspec.CanariesOf(labels)

@@ -5,6 +5,7 @@ package admit
 import (
 	"cmp"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -126,12 +127,8 @@ func admitOverlay(req *dockernet.CreateRequest) error {
 	if err := admitIPAM(req.IPAM); err != nil {
 		return err
 	}
-	if req.IPAM != nil {
-		for _, c := range req.IPAM.Config {
-			if c.IPRange != "" {
-				return fault.NotSupported("IP ranges are not supported in overlay networks")
-			}
-		}
+	if req.IPAM != nil && slices.ContainsFunc(req.IPAM.Config, func(c dockernet.IPAMConfig) bool { return c.IPRange != "" }) {
+		return fault.NotSupported("IP ranges are not supported in overlay networks")
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ func serviceLabel(name, value string) setting {
 
 func probeLabel(name, value string) setting {
 	valid := func(s *swarm.ServiceSpec) bool {
-		_, err := EffectiveProbe(s)
+		_, err := healthcheck.Resolve(probeSpec(s))
 		return err == nil
 	}
 	l := label(func(s *swarm.ServiceSpec) *map[string]string { return &s.TaskTemplate.ContainerSpec.Labels }, name, value, valid)
@@ -157,19 +157,19 @@ func (t presetTarget) lacksProbe() bool {
 	if c.Healthcheck != nil && len(c.Healthcheck.Test) > 0 || c.Labels[healthcheck.LabelPrefix+"profile"] != "" {
 		return false
 	}
-	p, err := EffectiveProbe(t.ServiceSpec)
+	p, err := healthcheck.Resolve(probeSpec(t.ServiceSpec))
 	return err == nil && !p.Probed
 }
 
 // replacesByCount reports whether a few failures of the probe replace a task. The other profiles are patient by themselves.
 func (t presetTarget) replacesByCount() bool {
-	p, _ := EffectiveProbe(t.ServiceSpec) // admitHealth reports an error
+	p, _ := healthcheck.Resolve(probeSpec(t.ServiceSpec)) // admitHealth reports an error
 	byCount := p.Settings.Profile == healthcheck.Docker || p.Settings.Profile == healthcheck.Gate
 	return p.ReplaceAfter > 0 && byCount
 }
 
 func (t presetTarget) hasOnlyReadiness() bool {
-	p, _ := EffectiveProbe(t.ServiceSpec) // admitHealth reports an error
+	p, _ := healthcheck.Resolve(probeSpec(t.ServiceSpec)) // admitHealth reports an error
 	return p.Settings.Readiness
 }
 

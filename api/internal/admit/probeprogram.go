@@ -69,7 +69,6 @@ func (k *Checker) futureTask(c *swarm.ContainerSpec) (task program.Container, kn
 	paths := slices.DeleteFunc(slices.Concat(config.Env, c.Env), func(kv string) bool { return !strings.HasPrefix(kv, "PATH=") })
 	dir := cmp.Or(c.Dir, config.WorkingDir)
 	targets := slices.AppendSeq(mountTargets(c), maps.Keys(config.Volumes))
-	isTemplate := func(s string) bool { return strings.Contains(s, "{{") }
 	if slices.ContainsFunc(slices.Concat(paths, targets), isTemplate) {
 		return task, false
 	}

@@ -147,7 +147,7 @@ func BenchmarkProbeProgramWarnings(b *testing.B) {
 	service := &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{
 		Image: "full", Healthcheck: &container.HealthConfig{Test: []string{"CMD-SHELL", "check -q || exit 1"}},
 	}}}
-	probe, err := EffectiveProbe(service)
+	probe, err := healthcheck.Resolve(probeSpec(service))
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -24,6 +24,7 @@ import (
 	"satld/internal/model/portaddr"
 	"satld/internal/util/escape"
 	"satld/internal/util/fault"
+	"satld/swarmspec"
 )
 
 // Service checks a spec, fills in defaults, resolves its networks, and converts it for
@@ -206,15 +207,6 @@ func admitHealth(spec *swarm.ServiceSpec, images Images) (Result, error) {
 	return a, nil
 }
 
-// EffectiveProbe resolves the probe of a spec.
-func EffectiveProbe(spec *swarm.ServiceSpec) (healthcheck.Policy, error) {
-	probe, err := healthcheck.Resolve(probeSpec(spec))
-	if err != nil {
-		return healthcheck.Policy{}, fault.Invalid("%v", err)
-	}
-	return probe, nil
-}
-
 // probeSpec returns what declares the probe of a service.
 func probeSpec(spec *swarm.ServiceSpec) healthcheck.Spec {
 	c := spec.TaskTemplate.ContainerSpec
@@ -336,8 +328,8 @@ func admitOnHost(spec *swarm.ServiceSpec) error {
 	if spec.Labels[portaddr.Label] != "" {
 		return fault.Invalid("ports cannot be restricted to an address in the host network: tasks listen on the host itself")
 	}
-	if err := admitCanariesOnHost(spec); err != nil {
-		return err
+	if c := canariesOf(spec.Labels); c.Count > 0 && c.Traffic == swarmspec.CanaryStandby {
+		return fault.Invalid("label %s=%s cannot be used in the host network: clients reach its tasks directly", swarmspec.LabelCanaryTraffic, c.Traffic)
 	}
 	c, h := asContainer(spec.TaskTemplate.ContainerSpec)
 	h.NetworkMode = dockernet.NetworkHost

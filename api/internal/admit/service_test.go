@@ -285,7 +285,7 @@ func TestAdmitProbesOfLabels(t *testing.T) {
 		if h := spec.TaskTemplate.ContainerSpec.Healthcheck; (h != nil) != (c.interval > 0) || h != nil && h.Interval != c.interval {
 			t.Errorf("%s: stored %+v", c.labels, h)
 		}
-		probe, err := EffectiveProbe(spec)
+		probe, err := healthcheck.Resolve(probeSpec(spec))
 		if err != nil || probe.Settings.Kind != healthcheck.HTTP || probe.Settings.Port != 8080 {
 			t.Errorf("%s: %+v, %v", c.labels, probe, err)
 		}

@@ -172,10 +172,10 @@ func admitResources(spec *swarm.ServiceSpec) error {
 	if r == nil {
 		return nil
 	}
-	if l := r.Limits; l != nil && (l.NanoCPUs < 0 || l.MemoryBytes < 0) {
-		return fault.Invalid("invalid resource limits: cannot be negative")
-	}
 	if l := r.Limits; l != nil {
+		if l.NanoCPUs < 0 || l.MemoryBytes < 0 {
+			return fault.Invalid("invalid resource limits: cannot be negative")
+		}
 		if err := admitMemory("limits", l.MemoryBytes); err != nil {
 			return err
 		}
