@@ -57,10 +57,7 @@ func (d *Deploys) Run(ctx context.Context, c Cluster) error {
 		member, leave := context.WithCancel(ctx)
 		go func() {
 			defer leave()
-			select {
-			case <-ended:
-			case <-member.Done():
-			}
+			loop.Wait(member, ended, -1)
 		}()
 		storewatch.Repeat(member, s, Step, func() { d.observe(s) }, api.EventCreateService{}, api.EventUpdateService{}, api.EventDeleteService{})
 		leave()

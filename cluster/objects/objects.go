@@ -11,6 +11,7 @@ import (
 	"errors"
 	"hash/fnv"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/docker/docker/api/types/swarm"
@@ -261,6 +262,11 @@ func HostName(n *api.Node) string {
 		return n.Description.Hostname
 	}
 	return n.Spec.Annotations.Name
+}
+
+// InNetwork reports whether the spec of a service has a network.
+func InNetwork(s *api.Service, networkID string) bool {
+	return slices.ContainsFunc(s.Spec.Task.Networks, func(n *api.NetworkAttachmentConfig) bool { return n.Target == networkID })
 }
 
 // Lower returns a state or another constant of SwarmKit as Docker writes it.

@@ -56,16 +56,12 @@ func sharesNetwork(s *api.Service, all iter.Seq[*api.Service]) bool {
 	for other := range all {
 		for _, n := range other.Spec.Task.Networks {
 			predefined := n.Target == networkops.HostID || n.Target == network.DefaultID
-			if other.ID != s.ID && !predefined && isIn(s, n.Target) {
+			if other.ID != s.ID && !predefined && objects.InNetwork(s, n.Target) {
 				return true
 			}
 		}
 	}
 	return false
-}
-
-func isIn(s *api.Service, networkID string) bool {
-	return slices.ContainsFunc(s.Spec.Task.Networks, func(n *api.NetworkAttachmentConfig) bool { return n.Target == networkID })
 }
 
 // droppedTraffic returns the trouble of a service with a serving task whose clients the firewall of its node keeps away.
@@ -101,7 +97,7 @@ func (in Input) droppedTraffic() trouble {
 
 // droppedPort names the first published port that a drop closes, or returns "".
 func (in Input) droppedPort(drop hostdrops.Drop) string {
-	if !drop.Published || in.Service.Endpoint == nil || isIn(in.Service, networkops.HostID) {
+	if !drop.Published || in.Service.Endpoint == nil || objects.InNetwork(in.Service, networkops.HostID) {
 		return ""
 	}
 	for _, p := range in.Service.Endpoint.Ports {

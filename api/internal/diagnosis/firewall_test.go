@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/cluster/networkops"
+	"satld/cluster/objects"
 	"satld/internal/model/hostdrops"
 	"satld/swarmspec"
 )
@@ -66,7 +67,7 @@ func TestSharesNetwork(t *testing.T) {
 	}
 	all := []*api.Service{in("web", "back"), in("db", "back"), in("alone", "front"), in("a", networkops.HostID), in("b", networkops.HostID)}
 	for _, s := range all {
-		if got, want := sharesNetwork(s, slices.Values(all)), isIn(s, "back"); got != want {
+		if got, want := sharesNetwork(s, slices.Values(all)), objects.InNetwork(s, "back"); got != want {
 			t.Errorf("%s: got %t", s.ID, got)
 		}
 	}

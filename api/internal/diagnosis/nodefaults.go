@@ -13,6 +13,7 @@ import (
 	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/internal/model/nodefault"
+	"satld/internal/model/volumeapi"
 	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
@@ -24,6 +25,7 @@ var faultTexts = []struct {
 	warning bool
 	format  string
 }{
+	{volumeapi.HeldLabel, satl.FaultHold, true, "node %s cannot delete the files of a removed container yet: %s. Leave containers out of your backups."},
 	{nodefault.DNS, satl.FaultDNS, false, "a container on node %s resolves no names: %s. Restart that container."},
 	{nodefault.Network, satl.FaultNetwork, true, "node %s cannot repair its networks: %s"},
 	{nodefault.PFBreaks, satl.FaultFilter, false, "pf.conf of node %s has %s. `satld doctor` there has the remedy."},

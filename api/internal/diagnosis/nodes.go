@@ -45,7 +45,6 @@ func (x Examiner) nodeChecks(n *api.Node) []nodeCheck {
 		x.waitingDrain,
 		shortOfMemory,
 		failingSnapshots,
-		heldDatasets,
 		reportedFaults,
 	}
 }
@@ -148,14 +147,4 @@ func failingSnapshots(n *api.Node, _ time.Time) []satl.NodeFault {
 	text := fmt.Sprintf("the last scheduled snapshot of %s on node %s failed. `satl volume ls` has the reason.",
 		strings.ReplaceAll(names, ",", ", "), objects.HostName(n))
 	return []satl.NodeFault{{Kind: satl.FaultSnapshot, Text: fault.Line(text), Warning: true}}
-}
-
-// heldDatasets warns of the holds that keep a node from freeing space.
-func heldDatasets(n *api.Node, _ time.Time) []satl.NodeFault {
-	held := swarmspec.EngineLabel(n, volumeapi.HeldLabel)
-	if held == "" {
-		return nil
-	}
-	text := fmt.Sprintf("node %s cannot delete the files of a removed container yet: %s. Leave containers out of your backups.", objects.HostName(n), held)
-	return []satl.NodeFault{{Kind: satl.FaultHold, Text: fault.Line(text), Warning: true}}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/cluster/objects"
 	"satld/healthcheck"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/replica"
@@ -116,5 +117,5 @@ func (in Input) readServers(tx store.ReadTx) (found []server) {
 }
 
 func shareNetwork(a, b *api.Service) bool {
-	return slices.ContainsFunc(a.Spec.Task.Networks, func(n *api.NetworkAttachmentConfig) bool { return isIn(b, n.Target) })
+	return slices.ContainsFunc(a.Spec.Task.Networks, func(n *api.NetworkAttachmentConfig) bool { return objects.InNetwork(b, n.Target) })
 }

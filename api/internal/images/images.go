@@ -217,10 +217,7 @@ func (h *Handler) prune(w http.ResponseWriter, r *http.Request) error {
 		return (!dangling || len(img.RepoTags) == 0) && (until.IsZero() || !img.Created.After(until)) &&
 			httpx.MatchesPrune(args, img.Config.Config.Labels)
 	})
-	if err != nil {
-		return err
-	}
-	return httpx.WriteJSON(w, http.StatusOK, &report)
+	return httpx.Result(w, &report, err)
 }
 
 // platformParam is a query parameter that chooses platforms, with the version of the API that added it.

@@ -161,18 +161,11 @@ func forVersion(r *http.Request, sum *imagetypes.Summary) {
 		sum.RepoTags, sum.RepoDigests = []string{"<none>:<none>"}, []string{"<none>@<none>"}
 	}
 	if httpx.SinceVersion(r, "1.43") {
-		sum.RepoTags, sum.RepoDigests = emptyNotNull(sum.RepoTags), emptyNotNull(sum.RepoDigests)
+		sum.RepoTags, sum.RepoDigests = append([]string{}, sum.RepoTags...), append([]string{}, sum.RepoDigests...)
 	}
 	if !httpx.SinceVersion(r, "1.44") {
 		sum.VirtualSize = sum.Size
 	}
-}
-
-func emptyNotNull(list []string) []string {
-	if list == nil {
-		return []string{}
-	}
-	return list
 }
 
 // imageDocument is the response of an image inspect. Config contains some fields
@@ -208,7 +201,7 @@ func imageJSON(img image.Image, driver, version string) (*imageDocument, error) 
 		maps.DeleteFunc(config, func(field string, _ any) bool { _, ok := oldConfigFields[field]; return ok })
 	}
 	out := &imagetypes.InspectResponse{
-		ID: img.ID, Parent: img.Parent, RepoTags: emptyNotNull(img.RepoTags), RepoDigests: emptyNotNull(img.RepoDigests),
+		ID: img.ID, Parent: img.Parent, RepoTags: append([]string{}, img.RepoTags...), RepoDigests: append([]string{}, img.RepoDigests...),
 		DockerVersion: img.Config.DockerVersion, Author: img.Config.Author, //nolint:staticcheck // older images have it
 		Architecture: img.Config.Architecture, Variant: img.Config.Variant, Os: img.Config.OS, OsVersion: img.Config.OSVersion,
 		Size:        img.Size,

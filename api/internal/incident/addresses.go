@@ -25,12 +25,10 @@ func (j *journal) recordMoves(tx store.ReadTx, log *slog.Logger) {
 	if len(nodes) < 2 {
 		return
 	}
-	var known map[string]string
-	if r := store.GetResource(tx, addressesID); r != nil {
-		if err := records.Decode(r, &known); err != nil {
-			log.Warn("cannot read the last addresses of the nodes; replacing them", "err", err)
-			known = nil
-		}
+	known, err := records.Get[map[string]string](tx, addressesID)
+	if err != nil {
+		log.Warn("cannot read the last addresses of the nodes; replacing them", "err", err)
+		known = nil
 	}
 	current := make(map[string]string, len(nodes))
 	for _, n := range nodes {

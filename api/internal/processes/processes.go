@@ -53,10 +53,8 @@ func (h *Handler) Routes(r httpx.Router) {
 
 func (h *Handler) top(w http.ResponseWriter, r *http.Request) error {
 	var out satl.Processes
-	if err := h.forward(r, "/top", nil, &out); err != nil {
-		return err
-	}
-	return httpx.WriteJSON(w, http.StatusOK, &out)
+	err := h.forward(r, "/top", nil, &out)
+	return httpx.Result(w, &out, err)
 }
 
 func (h *Handler) signal(w http.ResponseWriter, r *http.Request) error {

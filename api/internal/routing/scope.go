@@ -38,7 +38,7 @@ func readScope(from *store.MemoryStore, ids []string) scope {
 			}
 		}
 		for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
-			if svc := storepeek.Service(tx, id); svc != nil && !isIn(svc, networkops.HostID) {
+			if svc := storepeek.Service(tx, id); svc != nil && !objects.InNetwork(svc, networkops.HostID) {
 				s.add(tx, svc)
 			}
 		}
@@ -71,7 +71,9 @@ func (s *scope) add(tx store.ReadTx, svc *api.Service) {
 
 // addNeighbours adds the nodes whose tasks share a network with a service.
 func addNeighbours(tx store.ReadTx, svc *api.Service, hosts map[string]bool) {
-	shared := func(n *api.NetworkAttachmentConfig) bool { return n.Target != network.DefaultID && isIn(svc, n.Target) }
+	shared := func(n *api.NetworkAttachmentConfig) bool {
+		return n.Target != network.DefaultID && objects.InNetwork(svc, n.Target)
+	}
 	for other := range storepeek.EachService(tx) {
 		if !slices.ContainsFunc(other.Spec.Task.Networks, shared) {
 			continue
@@ -86,10 +88,6 @@ func addNeighbours(tx store.ReadTx, svc *api.Service, hosts map[string]bool) {
 
 func hasProcess(t *api.Task) bool {
 	return t.Status.State == api.TaskStateStarting || t.Status.State == api.TaskStateRunning
-}
-
-func isIn(svc *api.Service, networkID string) bool {
-	return slices.ContainsFunc(svc.Spec.Task.Networks, func(n *api.NetworkAttachmentConfig) bool { return n.Target == networkID })
 }
 
 // stopping returns the IDs of the old tasks.

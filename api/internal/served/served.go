@@ -33,12 +33,8 @@ type Record struct {
 
 // Of returns the record of a service.
 func Of(tx store.ReadTx, serviceID string) (Record, error) {
-	var r Record
-	resource := store.GetResource(tx, idPrefix+serviceID)
-	if resource == nil {
-		return r, nil
-	}
-	if err := records.Decode(resource, &r); err != nil {
+	r, err := records.Get[Record](tx, idPrefix+serviceID)
+	if err != nil {
 		return Record{}, err
 	}
 	return r, nil

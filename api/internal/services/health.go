@@ -56,16 +56,11 @@ func (h *Handler) health(w http.ResponseWriter, r *http.Request) error {
 		if c, known := h.Choice(swarmspec.ContainerID(t.ID)); known {
 			applyChoice(t, c, unanswered[t.ID])
 		}
-	}
-	table.Serving = countServing(table)
-	for i := range table.Tasks {
-		t := &table.Tasks[i]
 		t.Flapping = objects.Flapping(view, t.Slot, t.NodeID, t.Dips, now).Warning(now)
 	}
-	if table.Diagnosis, err = h.diagnose(r.Context(), view.Service.ID); err != nil {
-		return err
-	}
-	return httpx.WriteJSON(w, http.StatusOK, &table)
+	table.Serving = countServing(table)
+	table.Diagnosis, err = h.diagnose(r.Context(), view.Service.ID)
+	return httpx.Result(w, &table, err)
 }
 
 // LocalHealth returns the health of a service's tasks on this node. Only ID,

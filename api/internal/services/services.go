@@ -314,9 +314,6 @@ func (h *Handler) update(w http.ResponseWriter, r *http.Request) error {
 // refuses invalid ones.
 func registryAuth(r *http.Request) (string, error) {
 	encoded := r.Header.Get(registry.AuthHeader)
-	if encoded == "" {
-		return "", nil
-	}
 	if _, err := registry.DecodeAuthConfig(encoded); err != nil {
 		return "", fault.Invalid("invalid %s header: %v", registry.AuthHeader, err)
 	}

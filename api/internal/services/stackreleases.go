@@ -39,10 +39,7 @@ func (h *Handler) releases(w http.ResponseWriter, r *http.Request) error {
 		}
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	return httpx.WriteJSON(w, http.StatusOK, out)
+	return httpx.Result(w, out, err)
 }
 
 func renderRelease(s *stacks.Stack, r *stacks.Release) satl.Release {
