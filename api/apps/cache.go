@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"satld/api/satl"
 	"satld/internal/model/condition"
 )
 
@@ -49,7 +50,7 @@ type Cache struct {
 // verdicts is the result of one pass.
 type verdicts struct {
 	at  time.Time
-	all map[string]Verdict
+	all map[string]satl.App
 }
 
 // New returns an empty cache. Until the first pass of Run, no application is
@@ -83,7 +84,7 @@ func (c *Cache) refresh(ctx context.Context, now time.Time) {
 		}
 	}
 	maps.Copy(declared, c.Declared())
-	next := &verdicts{at: now, all: make(map[string]Verdict, len(declared))}
+	next := &verdicts{at: now, all: make(map[string]satl.App, len(declared))}
 	for name, d := range declared {
 		next.all[name] = Judge(name, d, containers, now)
 	}
@@ -98,7 +99,7 @@ func (c *Cache) logChanges(was, is *verdicts) {
 	for _, name := range slices.Sorted(maps.Keys(is.all)) {
 		v := is.all[name]
 		known := false
-		before := Verdict{}
+		before := satl.App{}
 		if was != nil {
 			before, known = was.all[name]
 		}
@@ -115,7 +116,7 @@ func (c *Cache) logChanges(was, is *verdicts) {
 
 // Get returns the last verdict on an application. An unknown one is not healthy,
 // because it has no containers here.
-func (c *Cache) Get(name string) Verdict {
+func (c *Cache) Get(name string) satl.App {
 	found, ok := c.lastPass()
 	if !ok {
 		return notChecked(name, age(found))
@@ -127,7 +128,7 @@ func (c *Cache) Get(name string) Verdict {
 }
 
 // onThisNode makes a verdict unhealthy while the node is out of service.
-func (c *Cache) onThisNode(v Verdict) Verdict {
+func (c *Cache) onThisNode(v satl.App) satl.App {
 	if why := c.OutOfService(); why != "" {
 		v.Healthy, v.Rule = false, why
 	}
@@ -135,12 +136,12 @@ func (c *Cache) onThisNode(v Verdict) Verdict {
 }
 
 // All returns the verdicts on all known applications, sorted by name.
-func (c *Cache) All() []Verdict {
+func (c *Cache) All() []satl.App {
 	found, ok := c.lastPass()
 	if found == nil {
-		return []Verdict{}
+		return []satl.App{}
 	}
-	all := make([]Verdict, 0, len(found.all))
+	all := make([]satl.App, 0, len(found.all))
 	for _, name := range slices.Sorted(maps.Keys(found.all)) {
 		if !ok {
 			all = append(all, notChecked(name, age(found)))

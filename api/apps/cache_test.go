@@ -30,7 +30,7 @@ import (
 )
 
 // ask requests a verdict from a handler.
-func ask(t *testing.T, h http.Handler, method, path string) (code int, v Verdict, body string) {
+func ask(t *testing.T, h http.Handler, method, path string) (code int, v satl.App, body string) {
 	t.Helper()
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, httptest.NewRequest(method, path, nil))

@@ -20,14 +20,12 @@ func (c *Cache) Handler() http.Handler {
 	mux := http.NewServeMux()
 	for _, method := range []string{http.MethodGet, http.MethodOptions} {
 		mux.HandleFunc(method+" /satl/v1/apps/{name}/health", func(w http.ResponseWriter, r *http.Request) {
-			c.Get(r.PathValue("name")).Answer(w)
+			v := c.Get(r.PathValue("name"))
+			porthealth.Answer(w, v.Healthy, v)
 		})
 	}
 	return mux
 }
-
-// Answer writes the verdict as the response to a request.
-func (v Verdict) Answer(w http.ResponseWriter) { porthealth.Answer(w, v.Healthy, v) }
 
 // Serve serves h to load balancers on l until ctx is done, and then gives pending
 // requests a second to finish. It closes l.

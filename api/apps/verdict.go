@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/healthcheck/taskhealth"
 )
@@ -44,17 +45,7 @@ const (
 	OptedIn                    // its services opt in
 )
 
-// Verdict is the health of an application. Rule is the reason, without any data of the
-// application, because untrusted clients can read it.
-type Verdict struct {
-	Name    string
-	Healthy bool
-	Rule    string
-	Gated   bool      // its containers are judged, because it opted in; others are always healthy
-	Checked time.Time // zero before the first pass
-}
-
-// Values of Verdict.Rule.
+// Values of satl.App.Rule. They have no data of the application, because untrusted clients can read them.
 const (
 	ruleUngated    = "the application did not opt in to be gated by its health"
 	ruleHealthy    = "every container with a probe is healthy"
@@ -76,8 +67,8 @@ const endedRetention = time.Minute
 // Judge returns the verdict on an application from all containers of this node. Each
 // slot of a service counts as one container: while an old task still serves beside a
 // new one that is starting, the old one counts.
-func Judge(name string, declared Declared, all []Container, now time.Time) Verdict {
-	v := Verdict{Name: name, Checked: now}
+func Judge(name string, declared Declared, all []Container, now time.Time) satl.App {
+	v := satl.App{Name: name, Checked: now}
 	var members []Container
 	for _, c := range all {
 		if slices.Contains(names(c.Labels), name) {
@@ -233,8 +224,8 @@ func (c Container) stoppedUnhealthy() bool {
 
 // notChecked returns the verdict before the first pass, or when the last one is too
 // old.
-func notChecked(name string, age time.Duration) Verdict {
-	v := Verdict{Name: name, Gated: true, Rule: ruleNotYet}
+func notChecked(name string, age time.Duration) satl.App {
+	v := satl.App{Name: name, Gated: true, Rule: ruleNotYet}
 	if age > 0 {
 		v.Rule = fmt.Sprintf("not checked for %v", age.Round(time.Second))
 	}

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/healthcheck/taskhealth"
 	"satld/internal/model/dockerlabel"
@@ -123,7 +124,7 @@ func TestJudge(t *testing.T) {
 			task("web/1", 1, Container{Labels: file, Running: true}), task("web/1", 2, Container{Labels: file, Running: true, FileProblem: "x"})}, true, ruleFile, false},
 	} {
 		got := Judge("shop", c.declared, c.all, now)
-		if want := (Verdict{"shop", c.healthy, c.rule, !c.ungated, now}); got != want {
+		if want := (satl.App{Name: "shop", Healthy: c.healthy, Rule: c.rule, Gated: !c.ungated, Checked: now}); got != want {
 			t.Errorf("%s:\n got %+v\nwant %+v", c.name, got, want)
 		}
 	}

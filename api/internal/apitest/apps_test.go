@@ -13,16 +13,16 @@ import (
 )
 
 // fakeApps holds verdicts by name.
-type fakeApps map[string]apps.Verdict
+type fakeApps map[string]satl.App
 
-func (f fakeApps) Get(name string) apps.Verdict {
+func (f fakeApps) Get(name string) satl.App {
 	if v, ok := f[name]; ok {
 		return v
 	}
-	return apps.Verdict{Name: name, Gated: true, Rule: "no containers"}
+	return satl.App{Name: name, Gated: true, Rule: "no containers"}
 }
 
-func (f fakeApps) All() []apps.Verdict { return []apps.Verdict{f["blog"], f["shop"]} }
+func (f fakeApps) All() []satl.App { return []satl.App{f["blog"], f["shop"]} }
 
 func TestApps(t *testing.T) {
 	at := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)

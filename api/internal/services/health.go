@@ -12,7 +12,6 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/api/apps"
 	"satld/api/internal/diagnosis"
 	"satld/api/internal/httpx"
 	"satld/api/satl"
@@ -20,6 +19,7 @@ import (
 	"satld/cluster/peers"
 	"satld/executor"
 	"satld/healthcheck"
+	"satld/internal/host/porthealth"
 	"satld/internal/model/condition"
 	"satld/internal/model/liveness"
 	"satld/orchestrator"
@@ -269,26 +269,23 @@ func storedRow(view objects.ServiceView, t *api.Task, now time.Time) satl.TaskHe
 
 // Apps returns the last verdicts on applications, without computing them.
 type Apps interface {
-	Get(name string) apps.Verdict
-	All() []apps.Verdict
+	Get(name string) satl.App
+	All() []satl.App
 }
 
 func (h *Handler) listApps(w http.ResponseWriter, _ *http.Request) error {
-	out := []satl.App{}
-	for _, v := range h.Apps.All() {
-		out = append(out, satl.App(v))
-	}
-	return httpx.WriteJSON(w, http.StatusOK, out)
+	return httpx.WriteJSON(w, http.StatusOK, h.Apps.All())
 }
 
 // inspectApp returns one verdict, always with status 200.
 func (h *Handler) inspectApp(w http.ResponseWriter, r *http.Request) error {
-	return httpx.WriteJSON(w, http.StatusOK, satl.App(h.Apps.Get(httpx.PathVar(r, "name"))))
+	return httpx.WriteJSON(w, http.StatusOK, h.Apps.Get(httpx.PathVar(r, "name")))
 }
 
 // appHealth returns one verdict, with status 503 for an unhealthy application, as load
 // balancers expect.
 func (h *Handler) appHealth(w http.ResponseWriter, r *http.Request) error {
-	h.Apps.Get(httpx.PathVar(r, "name")).Answer(w)
+	v := h.Apps.Get(httpx.PathVar(r, "name"))
+	porthealth.Answer(w, v.Healthy, v)
 	return nil
 }
