@@ -10,7 +10,6 @@ import (
 
 	"github.com/distribution/reference"
 	"github.com/moby/buildkit/client"
-	gatewayapi "github.com/moby/buildkit/frontend/gateway/pb"
 	"github.com/moby/buildkit/session"
 	"github.com/moby/buildkit/session/auth"
 	"google.golang.org/grpc"
@@ -51,11 +50,10 @@ func (b *Builder) Build(ctx context.Context, archive io.ReadCloser, o request.Op
 	if o.InlineCache() {
 		caches = append(caches, client.CacheOptionsEntry{Type: "inline"})
 	}
-	id, err = e.reports.solve(ctx, c, client.SolveOpt{
+	return e.reports.solve(ctx, c, client.SolveOpt{
 		FrontendAttrs: attrs, Session: []session.Attachable{credentialServer{of: o.Auth}}, AllowedEntitlements: o.Entitlements(), CacheExports: caches, Exports: request.Image(o.Tags),
 		Internal: skipHistory,
 	}, out)
-	return id, withExitCode(err)
 }
 
 // findCacheSource returns an error unless an image of o.CacheFrom is on this node or in its registry. For
@@ -103,22 +101,6 @@ func (b *Builder) begin(ctx context.Context, archive io.ReadCloser, o request.Op
 		e.uploads.remove(upload)
 		return c.Close()
 	}, nil
-}
-
-// ExitError is the failure of a step's command.
-type ExitError struct {
-	Code int
-	Err  error
-}
-
-func (e *ExitError) Error() string { return e.Err.Error() }
-func (e *ExitError) Unwrap() error { return e.Err }
-
-func withExitCode(err error) error {
-	if exit, ok := errors.AsType[*gatewayapi.ExitError](err); ok {
-		return &ExitError{int(exit.ExitCode), err}
-	}
-	return err
 }
 
 // credentialServer answers for a client that sent its credentials with the request.

@@ -73,7 +73,7 @@ func (b *Builder) BuildInSession(ctx context.Context, session string, archive io
 		if err == nil {
 			id = res.ExporterResponse[exptypes.ExporterImageDigestKey]
 		}
-		return withExitCode(withSource(err))
+		return withSource(err)
 	})
 	group.Go(func() error {
 		for {

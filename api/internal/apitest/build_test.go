@@ -18,9 +18,9 @@ import (
 
 	"github.com/containerd/errdefs"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	gatewayapi "github.com/moby/buildkit/frontend/gateway/pb"
 
 	engine "satld/api"
-	"satld/build"
 	"satld/build/request"
 	"satld/image"
 )
@@ -73,7 +73,7 @@ func TestBuildOptions(t *testing.T) {
 
 func TestBuildOutput(t *testing.T) {
 	const step, failure = `{"stream":"#1 FROM x\n"}`, `{"errorDetail":{"code":3,"message":"x failed"},"error":"x failed"}`
-	failed := &build.ExitError{Code: 3, Err: errors.New("x failed")}
+	failed := &gatewayapi.ExitError{ExitCode: 3, Err: errors.New("x failed")}
 	for _, c := range []struct {
 		query string
 		err   error

@@ -24,6 +24,7 @@ import (
 	"github.com/docker/docker/api/types/registry"
 	"github.com/docker/docker/pkg/stringid"
 	"github.com/moby/buildkit/client"
+	gatewayapi "github.com/moby/buildkit/frontend/gateway/pb"
 
 	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
@@ -134,8 +135,8 @@ func (h *Handler) build(w http.ResponseWriter, r *http.Request) error {
 
 // end ends the stream of a build, with the exit code of a step that has failed.
 func end(out *httpx.Progress, err error) error {
-	if exit := new(build.ExitError); errors.As(err, &exit) {
-		out.Code = exit.Code
+	if exit, ok := errors.AsType[*gatewayapi.ExitError](err); ok {
+		out.Code = int(exit.ExitCode)
 	}
 	return out.End(err)
 }
