@@ -18,7 +18,6 @@ import (
 	"satld/internal/model/credentials"
 	"satld/internal/model/events"
 	"satld/jail"
-	"satld/network"
 )
 
 // Images is the image store.
@@ -33,17 +32,11 @@ type Images interface {
 	Digest(ctx context.Context, ref string, auth credentials.Registry) (v1.Descriptor, []v1.Platform, error)
 }
 
-// Networks connects steps: network.Manager.
-type Networks interface {
-	steps.Networks
-	Get(id string) (network.Network, bool)
-}
-
 // Config has what a Builder needs. All fields are required.
 type Config struct {
 	Images   Images
 	Runtime  jail.Runtime
-	Networks Networks
+	Networks steps.Networks
 	Events   *events.Log
 	Logger   *slog.Logger
 

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"satld/build/request"
+	"satld/build/steps"
 	"satld/image"
 	"satld/internal/host/mounttable"
 	"satld/internal/host/registries"
@@ -33,7 +34,7 @@ import (
 )
 
 // noNetworks is for builds that run no commands.
-type noNetworks struct{ Networks }
+type noNetworks struct{ steps.Networks }
 
 func (noNetworks) Get(string) (network.Network, bool) { return network.Network{}, false }
 

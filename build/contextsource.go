@@ -27,11 +27,6 @@ import (
 // times independent of earlier builds: each directory is as old as the newest file or directory in it.
 type contextSource struct{ source.Source }
 
-func newContextSource(cm cache.Accessor) (source.Source, error) {
-	s, err := local.NewSource(local.Opt{CacheAccessor: cm})
-	return contextSource{s}, err
-}
-
 // Resolve implements source.Source.
 func (s contextSource) Resolve(ctx context.Context, id source.Identifier, sessions *session.Manager, v solver.Vertex) (source.SourceInstance, error) {
 	// The frontend asks for build files and ignore files with DiffNone.

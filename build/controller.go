@@ -14,6 +14,10 @@ import (
 	"github.com/containerd/containerd/v2/core/diff/apply"
 	"github.com/containerd/containerd/v2/plugins/diff/walking"
 	"github.com/containerd/platforms"
+	"github.com/moby/buildkit/cache/remotecache"
+	"github.com/moby/buildkit/cache/remotecache/inline"
+	"github.com/moby/buildkit/cache/remotecache/local"
+	"github.com/moby/buildkit/cache/remotecache/registry"
 	"github.com/moby/buildkit/client"
 	"github.com/moby/buildkit/cmd/buildkitd/config"
 	"github.com/moby/buildkit/control"
@@ -124,7 +128,12 @@ func (e *engine) newController(ctx context.Context, dir, id string) (*control.Co
 		Frontends:    map[string]frontend.Frontend{"dockerfile.v0": builtin, "gateway.v0": builtin},
 		CacheManager: solver.NewCacheManager(ctx, "local", s.results, kitworker.NewCacheResultStorage(workers)),
 		LeaseManager: kit.LeaseManager(), ContentStore: kit.ContentStore(), GarbageCollect: kit.GarbageCollect,
-		ResolveCacheImporterFuncs: e.cacheImporters(), ResolveCacheExporterFuncs: e.cacheExporters(),
-		GracefulStop: ctx.Done(), Entitlements: []string{"network.host"},
+		ResolveCacheImporterFuncs: map[string]remotecache.ResolveCacheImporterFunc{
+			"registry": registry.ResolveCacheImporterFunc(e.sessions, s.content, kit.RegistryHosts),
+			"local":    local.ResolveCacheImporterFunc(e.sessions),
+		},
+		// As in Docker without containerd's image store, --cache-to can only make the cache part of the image.
+		ResolveCacheExporterFuncs: map[string]remotecache.ResolveCacheExporterFunc{"inline": inline.ResolveCacheExporterFunc()},
+		GracefulStop:              ctx.Done(), Entitlements: []string{"network.host"},
 	})
 }

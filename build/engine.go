@@ -85,7 +85,7 @@ func open(ctx context.Context, cfg Config, dir string) (_ *engine, err error) {
 	e := &engine{Config: cfg, clients: pipe.New(), uploads: &uploads{}}
 	if e.steps, err = steps.New(steps.Config{
 		Runtime: cfg.Runtime, Networks: cfg.Networks, Dir: filepath.Join(dir, "steps"), Logger: cfg.Logger,
-		UnmountHeld: cfg.Images.BuildRoots().UnmountHeld, FindNetwork: cfg.Networks.Get,
+		UnmountHeld: cfg.Images.BuildRoots().UnmountHeld,
 	}); err != nil {
 		return nil, err
 	}

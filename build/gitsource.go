@@ -10,7 +10,6 @@ import (
 	"path"
 	"path/filepath"
 
-	"github.com/containerd/containerd/v2/core/remotes/docker"
 	"github.com/moby/buildkit/cache"
 	"github.com/moby/buildkit/client"
 	"github.com/moby/buildkit/session"
@@ -27,11 +26,6 @@ import (
 type gitSource struct {
 	source.Source
 	cache cache.Accessor
-}
-
-func newGitSource(cm cache.Accessor, hosts docker.RegistryHosts) (source.Source, error) {
-	s, err := git.NewSource(git.Opt{CacheAccessor: cm, RegistryHosts: hosts})
-	return gitSource{heldSource{s}, cm}, err
 }
 
 // Resolve implements source.Source.

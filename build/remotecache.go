@@ -10,10 +10,6 @@ import (
 	"github.com/containerd/containerd/v2/core/remotes/docker"
 	"github.com/moby/buildkit/cache"
 	cacheconfig "github.com/moby/buildkit/cache/config"
-	"github.com/moby/buildkit/cache/remotecache"
-	"github.com/moby/buildkit/cache/remotecache/inline"
-	"github.com/moby/buildkit/cache/remotecache/local"
-	"github.com/moby/buildkit/cache/remotecache/registry"
 	"github.com/moby/buildkit/session"
 	"github.com/moby/buildkit/solver"
 	"github.com/opencontainers/go-digest"
@@ -23,20 +19,6 @@ import (
 	"satld/internal/host/registries"
 	"satld/internal/model/credentials"
 )
-
-// cacheImporters returns the sources for --cache-from.
-func (e *engine) cacheImporters() map[string]remotecache.ResolveCacheImporterFunc {
-	return map[string]remotecache.ResolveCacheImporterFunc{
-		"registry": registry.ResolveCacheImporterFunc(e.sessions, e.stores.content, e.worker.RegistryHosts),
-		"local":    local.ResolveCacheImporterFunc(e.sessions),
-	}
-}
-
-// cacheExporters returns what --cache-to can use: as in Docker without containerd's image store, the cache
-// can only be part of the image.
-func (e *engine) cacheExporters() map[string]remotecache.ResolveCacheExporterFunc {
-	return map[string]remotecache.ResolveCacheExporterFunc{"inline": inline.ResolveCacheExporterFunc()}
-}
 
 // GetRemotes replaces that of a result, for the cache in an image. Otherwise, BuildKit would pack the layers
 // again. Without create, it only returns layers that exist: BuildKit's history asks for those of each result,

@@ -22,6 +22,8 @@ import (
 	"github.com/moby/buildkit/solver/llbsolver/ops"
 	"github.com/moby/buildkit/solver/pb"
 	"github.com/moby/buildkit/source/containerimage"
+	"github.com/moby/buildkit/source/git"
+	"github.com/moby/buildkit/source/local"
 	"github.com/moby/buildkit/util/resolver"
 	kitworker "github.com/moby/buildkit/worker"
 	"github.com/moby/buildkit/worker/base"
@@ -44,16 +46,16 @@ type worker struct {
 func newWorker(kit *base.Worker, images Images, steps *steps.Executor, events *events.Log) (*worker, error) {
 	w := &worker{kit, images, steps, events}
 	kit.SourceManager.Register(&baseSource{kit.ImageSource, w})
-	contexts, err := newContextSource(kit.CacheMgr)
+	contexts, err := local.NewSource(local.Opt{CacheAccessor: kit.CacheMgr})
 	if err != nil {
 		return nil, err
 	}
-	kit.SourceManager.Register(contexts)
-	repos, err := newGitSource(kit.CacheMgr, kit.RegistryHosts)
+	kit.SourceManager.Register(contextSource{contexts})
+	repos, err := git.NewSource(git.Opt{CacheAccessor: kit.CacheMgr, RegistryHosts: kit.RegistryHosts})
 	if err != nil {
 		return nil, err
 	}
-	kit.SourceManager.Register(repos)
+	kit.SourceManager.Register(gitSource{heldSource{repos}, kit.CacheMgr})
 	return w, nil
 }
 

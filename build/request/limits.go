@@ -16,13 +16,14 @@ import (
 
 const limitsPrefix = "satld-limits:"
 
-type limited struct {
-	Parent  string
+// Cgroup is what the cgroup parent of a step carries.
+type Cgroup struct {
+	Parent  string // the real one
 	Limits  resources.Limits
-	Network string `json:",omitempty"`
+	Network string `json:",omitempty"` // its ID
 }
 
-func (l limited) encode() (string, error) {
+func (l Cgroup) encode() (string, error) {
 	if reflect.ValueOf(l.Limits).IsZero() && l.Network == "" {
 		return l.Parent, nil
 	}
@@ -30,25 +31,14 @@ func (l limited) encode() (string, error) {
 	return limitsPrefix + string(data), err
 }
 
-// DecodeLimits returns the real cgroup parent and the limits in a step's cgroup parent.
-func DecodeLimits(parent string) (string, resources.Limits, error) {
-	l, err := decode(parent)
-	return l.Parent, l.Limits, err
-}
-
-// DecodeNetwork returns the ID of the network in a step's cgroup parent, or "".
-func DecodeNetwork(parent string) (string, error) {
-	l, err := decode(parent)
-	return l.Network, err
-}
-
-func decode(parent string) (l limited, err error) {
+// DecodeCgroup decodes the cgroup parent of a step.
+func DecodeCgroup(parent string) (l Cgroup, err error) {
 	text, ok := strings.CutPrefix(parent, limitsPrefix)
 	if !ok {
-		return limited{Parent: parent}, nil
+		return Cgroup{Parent: parent}, nil
 	}
 	if err := json.Unmarshal([]byte(text), &l); err != nil {
-		return limited{}, fmt.Errorf("limits of build step: %w", err)
+		return Cgroup{}, fmt.Errorf("limits of build step: %w", err)
 	}
 	return l, nil
 }

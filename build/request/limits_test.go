@@ -10,17 +10,16 @@ import (
 )
 
 func TestLimits(t *testing.T) {
-	for _, want := range []limited{{}, {Parent: "/a"}, {Parent: "/a", Limits: resources.Limits{MemoryBytes: 5, CPUs: "0-1"}}, {Limits: resources.Limits{CPUShares: 2}}} {
+	for _, want := range []Cgroup{{}, {Parent: "/a"}, {Parent: "/a", Limits: resources.Limits{MemoryBytes: 5, CPUs: "0-1"}}, {Limits: resources.Limits{CPUShares: 2}}} {
 		encoded, err := want.encode()
 		if err != nil {
 			t.Fatal(err)
 		}
-		parent, l, err := DecodeLimits(encoded)
-		if got := (limited{Parent: parent, Limits: l}); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := DecodeCgroup(encoded); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%q: got %+v, %v, want %+v", encoded, got, err, want)
 		}
 	}
-	if _, _, err := DecodeLimits(limitsPrefix + "x"); err == nil {
+	if _, err := DecodeCgroup(limitsPrefix + "x"); err == nil {
 		t.Error("invalid limits are accepted")
 	}
 }

@@ -76,7 +76,7 @@ func (o Options) Attrs() (map[string]string, error) {
 	if mode != "host" && mode != "none" {
 		mode, bridge = "", o.Network
 	}
-	parent, err := limited{o.CgroupParent, o.Limits, bridge}.encode()
+	parent, err := Cgroup{o.CgroupParent, o.Limits, bridge}.encode()
 	if err != nil {
 		return nil, err
 	}
@@ -103,9 +103,6 @@ func (o Options) Attrs() (map[string]string, error) {
 }
 
 func commaSeparated(fields []string) string {
-	if len(fields) == 0 {
-		return ""
-	}
 	var b strings.Builder
 	w := csv.NewWriter(&b)
 	_ = w.Write(fields) // to memory

@@ -28,6 +28,7 @@ import (
 
 // Networks connects containers: network.Manager.
 type Networks interface {
+	Get(id string) (network.Network, bool)
 	Lease(ctx context.Context, containerID string, places []network.Place) ([]network.Attachment, error)
 	Attach(ctx context.Context, containerID string, places []network.Place) (netns string, at []network.Attachment, err error)
 	Detach(ctx context.Context, containerID string) error
@@ -41,8 +42,6 @@ type Config struct {
 	Logger   *slog.Logger
 	// UnmountHeld unmounts the roots that dying jails held when their steps ended.
 	UnmountHeld func(context.Context) error
-	// FindNetwork looks up the network that a build has chosen.
-	FindNetwork func(id string) (network.Network, bool)
 }
 
 // Executor runs steps. It is safe for concurrent use.

@@ -61,14 +61,14 @@ func (e *Executor) tryCreate(ctx context.Context, spec jail.Spec, dir string, m 
 
 // chosenNetwork returns the user's network that a step joins, or the zero value.
 func (e *Executor) chosenNetwork(m executor.Meta) (network.Network, error) {
-	id, err := request.DecodeNetwork(m.CgroupParent)
-	if id == "" || err != nil {
+	cgroup, err := request.DecodeCgroup(m.CgroupParent)
+	if cgroup.Network == "" || err != nil {
 		return network.Network{}, err
 	}
-	if n, ok := e.FindNetwork(id); ok {
+	if n, ok := e.Networks.Get(cgroup.Network); ok {
 		return n, nil
 	}
-	return network.Network{}, fmt.Errorf("connecting build step: network %s not found", id)
+	return network.Network{}, fmt.Errorf("connecting build step: network %s not found", cgroup.Network)
 }
 
 // writeFiles writes the files that depend on the network, and returns their mounts.

@@ -40,10 +40,11 @@ func fill(s *jail.Spec, p executor.ProcessInfo) error {
 	s.Args, s.Env, s.Cwd, s.User, s.TTY = m.Args, m.Env, m.Cwd, m.User, m.Tty
 	s.ReadOnly, s.OpenStdin, s.Hostname = m.ReadonlyRootFS, p.Stdin != nil, cmp.Or(m.Hostname, hostname)
 	s.Privileged = m.SecurityMode == pb.SecurityMode_INSECURE
-	var err error
-	if s.CgroupParent, s.Limits, err = request.DecodeLimits(m.CgroupParent); err != nil {
+	cgroup, err := request.DecodeCgroup(m.CgroupParent)
+	if err != nil {
 		return err
 	}
+	s.CgroupParent, s.Limits = cgroup.Parent, cgroup.Limits
 	if r := m.LinuxResources; r != nil { // from buildx; the limits of other clients are in the cgroup parent
 		l := &s.Limits
 		l.MemoryBytes, l.MemorySwap, l.CPUs, l.MemoryNodes = r.Memory, r.MemorySwap, r.CpusetCpus, r.CpusetMems
