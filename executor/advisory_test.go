@@ -24,7 +24,8 @@ type alwaysSays probe.Result
 
 func (a alwaysSays) NewProbe(healthcheck.Settings, probe.Target) probe.Probe { return a }
 
-func (a alwaysSays) Attempt(context.Context, time.Duration) probe.Result {
+func (a alwaysSays) Attempt(_ context.Context, o probe.Order) probe.Result {
+	o.Started()
 	a.Start, a.End = time.Now(), time.Now()
 	return probe.Result(a)
 }

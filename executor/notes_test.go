@@ -75,7 +75,8 @@ type answering struct{ status atomic.Int32 }
 
 func (a *answering) NewProbe(healthcheck.Settings, probe.Target) probe.Probe { return a }
 
-func (a *answering) Attempt(context.Context, time.Duration) probe.Result {
+func (a *answering) Attempt(_ context.Context, o probe.Order) probe.Result {
+	o.Started()
 	return probe.Result{Start: time.Now(), End: time.Now(), Outcome: fmt.Sprint(a.status.Load())}
 }
 

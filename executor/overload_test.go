@@ -31,7 +31,8 @@ type slowServer struct {
 
 func (s *slowServer) NewProbe(healthcheck.Settings, probe.Target) probe.Probe { return s }
 
-func (s *slowServer) Attempt(ctx context.Context, timeout time.Duration) probe.Result {
+func (s *slowServer) Attempt(ctx context.Context, o probe.Order) probe.Result {
+	o.Started()
 	r := probe.Result{Start: time.Now(), End: time.Now()}
 	if r.Start.Before(s.from) {
 		return r
@@ -42,9 +43,9 @@ func (s *slowServer) Attempt(ctx context.Context, timeout time.Duration) probe.R
 	if r.Start.Before(s.from.Add(s.hang)) {
 		delay = time.Hour
 	}
-	loop.Sleep(ctx, min(delay, timeout))
+	loop.Sleep(ctx, min(delay, o.Timeout))
 	r.End, r.Outcome = time.Now(), s.status
-	if delay > timeout {
+	if delay > o.Timeout {
 		r.Outcome = "timed_out"
 	}
 	if r.Outcome != "200" {

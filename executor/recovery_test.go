@@ -34,7 +34,8 @@ type database struct {
 
 func (d *database) NewProbe(healthcheck.Settings, probe.Target) probe.Probe { return d }
 
-func (d *database) Attempt(context.Context, time.Duration) probe.Result {
+func (d *database) Attempt(_ context.Context, o probe.Order) probe.Result {
+	o.Started()
 	r := probe.Result{Start: time.Now(), End: time.Now()}
 	if !r.Start.Before(d.from) {
 		r.ExitCode, r.Phase, r.Output = 1, probe.PhaseExit, d.name+": connection refused"

@@ -23,7 +23,8 @@ type hanging struct{ atomic.Bool }
 
 func (h *hanging) NewProbe(healthcheck.Settings, probe.Target) probe.Probe { return h }
 
-func (h *hanging) Attempt(context.Context, time.Duration) probe.Result {
+func (h *hanging) Attempt(_ context.Context, o probe.Order) probe.Result {
+	o.Started()
 	if h.Load() {
 		return probe.Result{Start: time.Now(), End: time.Now(), ExitCode: 1, Outcome: "timed_out", Phase: probe.PhaseResponse}
 	}

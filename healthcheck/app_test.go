@@ -35,15 +35,18 @@ const (
 	hangs0  = -2 // accepts and never answers
 )
 
-func (a *app) Attempt(ctx context.Context, timeout time.Duration) Result {
-	return a.ask(ctx, timeout, defaultPass, a.answer)
+func (a *app) Attempt(ctx context.Context, o probe.Order) Result {
+	o.Started()
+	switch o.Method {
+	case probe.Gated:
+		return a.ask(ctx, o.Timeout, probe.GatePass, a.answer)
+	case probe.Control:
+		return a.askControl(ctx, o.Timeout)
+	}
+	return a.ask(ctx, o.Timeout, defaultPass, a.answer)
 }
 
-func (a *app) AttemptGate(ctx context.Context, timeout time.Duration) Result {
-	return a.ask(ctx, timeout, probe.GatePass, a.answer)
-}
-
-func (a *app) AttemptControl(ctx context.Context, timeout time.Duration) Result {
+func (a *app) askControl(ctx context.Context, timeout time.Duration) Result {
 	answer := a.control
 	if answer == nil {
 		answer = a.answer

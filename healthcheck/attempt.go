@@ -102,7 +102,7 @@ func (a *attempt) make(ctx context.Context, started func()) judge.Ended {
 		e.Argv = a.on.shown().Argv
 	}
 	if p := c.probeOf(a.With); p != nil {
-		e.Result = a.probe(ctx, p, started)
+		e.Result = p.Attempt(ctx, probe.Order{Timeout: a.Timeout, Method: a.Method, Started: started})
 	} else {
 		started()
 		now := time.Now()
@@ -122,19 +122,6 @@ func (a *attempt) make(ctx context.Context, started func()) judge.Ended {
 		e.Seen = c.Node.Observe(ctx, failed)
 	}
 	return e
-}
-
-func (a *attempt) probe(ctx context.Context, p probe.Probe, started func()) Result {
-	do := p.Attempt
-	if gated, ok := p.(probe.Gated); ok && a.Method != judge.Plain {
-		if do = gated.AttemptGate; a.Method == judge.Control {
-			do = gated.AttemptControl
-		}
-	} else if staged, ok := p.(probe.Staged); ok {
-		return staged.AttemptStaged(ctx, a.Timeout, started)
-	}
-	started()
-	return do(ctx, a.Timeout)
 }
 
 // noteStarted tells the loop that an attempt's probe runs.

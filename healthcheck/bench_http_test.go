@@ -143,8 +143,8 @@ type timedProbe struct {
 	to  *punctuality
 }
 
-func (p *timedProbe) Attempt(ctx context.Context, timeout time.Duration) Result {
-	r := p.Probe.Attempt(ctx, timeout)
+func (p *timedProbe) Attempt(ctx context.Context, o probe.Order) Result {
+	r := p.Probe.Attempt(ctx, o)
 	p.to.mu.Lock()
 	defer p.to.mu.Unlock()
 	p.to.late = append(p.to.late, r.Start.Sub(p.due))

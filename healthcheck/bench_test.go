@@ -12,13 +12,15 @@ import (
 	"testing"
 	"time"
 
+	"satld/healthcheck/probe"
 	"satld/healthcheck/taskhealth"
 )
 
 // instant is a probe that passes at once and counts its attempts.
 type instant struct{ n *atomic.Int64 }
 
-func (p instant) Attempt(context.Context, time.Duration) Result {
+func (p instant) Attempt(_ context.Context, o probe.Order) Result {
+	o.Started()
 	p.n.Add(1)
 	now := time.Now()
 	return Result{Start: now, End: now}

@@ -32,7 +32,8 @@ type fakeProbe struct {
 	alive int
 }
 
-func (p *fakeProbe) Attempt(ctx context.Context, timeout time.Duration) Result {
+func (p *fakeProbe) Attempt(ctx context.Context, o probe.Order) Result {
+	o.Started()
 	r := Result{Start: time.Now()}
 	p.mu.Lock()
 	if p.alive++; p.alive > 1 {

@@ -155,7 +155,8 @@ func TestOneErrorEndsNoRecovery(t *testing.T) {
 // failsWith is a probe that always has the same result.
 type failsWith Result
 
-func (r failsWith) Attempt(context.Context, time.Duration) Result {
+func (r failsWith) Attempt(_ context.Context, o probe.Order) Result {
+	o.Started()
 	r.Start, r.End = time.Now(), time.Now()
 	return Result(r)
 }

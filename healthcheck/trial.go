@@ -22,5 +22,6 @@ func Try(ctx context.Context, s Settings, starting bool, newProbe func(Settings)
 	if s.Profile == Gate && starting {
 		s.Pass, s.Timeout = probe.GatePass, GateTimeout
 	}
-	return Trial{Settings: s, Text: s.text(), Result: newProbe(s).Attempt(ctx, s.Timeout)}
+	result := newProbe(s).Attempt(ctx, probe.Order{Timeout: s.Timeout, Started: func() {}})
+	return Trial{Settings: s, Text: s.text(), Result: result}
 }

@@ -13,11 +13,12 @@ import (
 // noContent is a task that answers 204, and reports the timeout of its probe.
 type noContent struct{ pass probe.Codes }
 
-func (p noContent) Attempt(_ context.Context, timeout time.Duration) Result {
+func (p noContent) Attempt(_ context.Context, o probe.Order) Result {
+	o.Started()
 	if !p.pass.Contains(204) {
-		return Result{ExitCode: 1, Output: timeout.String()}
+		return Result{ExitCode: 1, Output: o.Timeout.String()}
 	}
-	return Result{Output: timeout.String()}
+	return Result{Output: o.Timeout.String()}
 }
 
 func TestTryFollowsTheGate(t *testing.T) {

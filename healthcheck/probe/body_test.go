@@ -50,7 +50,7 @@ func TestCondition(t *testing.T) {
 		p := httpProbe(raw(t, says(c.response)))
 		p.Body = c.condition
 		expect(t, p, c.outcome, c.output)
-		if c.outcome == WrongBody && p.AttemptGate(t.Context(), patience).Outcome != WrongBody {
+		if c.outcome == WrongBody && p.Attempt(t.Context(), within(patience, Gated)).Outcome != WrongBody {
 			t.Errorf("the gate ignores that %s", c.output)
 		}
 	}

@@ -43,7 +43,7 @@ func TestNothingThere(t *testing.T) {
 			{Target{Addr: own, Dial: stuck}, 50 * time.Millisecond, -1, "timed_out", fmt.Sprintf("Health check exceeded timeout (50ms): connect to port %d", port)},
 		} {
 			noneLeft(t, func() {
-				r := probeOf(c.target).Attempt(t.Context(), c.timeout)
+				r := probeOf(c.target).Attempt(t.Context(), within(c.timeout, Plain))
 				if r.ExitCode != c.code || r.Outcome != c.word || r.Output != c.output || r.By != Nothing || r.Answer != nil {
 					t.Errorf("%s: %+v, want %d %s %q", name, r, c.code, c.word, c.output)
 				}
@@ -64,7 +64,7 @@ func TestAbandoned(t *testing.T) {
 	noneLeft(t, func() {
 		ctx, abandon := context.WithCancel(t.Context())
 		done := make(chan Result)
-		go func() { done <- p.Attempt(ctx, time.Hour) }()
+		go func() { done <- p.Attempt(ctx, within(time.Hour, Plain)) }()
 		<-accepted
 		abandon()
 		select {
@@ -82,7 +82,7 @@ func TestTCPProbe(t *testing.T) {
 	port := raw(t, func(_ net.Conn, in *bufio.Reader) { io.Copy(io.Discard, in) })
 	noneLeft(t, func() {
 		before := time.Now()
-		r := (&TCP{Target: Target{Addr: own}, Port: port}).Attempt(t.Context(), patience)
+		r := (&TCP{Target: Target{Addr: own}, Port: port}).Attempt(t.Context(), within(patience, Plain))
 		if r.Start.Before(before) || r.End.Before(r.Start) { // StartPeriod is judged by them
 			t.Errorf("from %v to %v", r.Start, r.End)
 		}
@@ -113,7 +113,7 @@ func TestNothingLingers(t *testing.T) {
 			port := raw(t, f)
 			p := httpProbe(port)
 			for range probes {
-				p.Attempt(t.Context(), patience)
+				p.Attempt(t.Context(), within(patience, Plain))
 			}
 			if n := timeWait(t, port); n > probes/20 {
 				t.Errorf("%d connections of %d are in TIME_WAIT", n, probes)
@@ -124,7 +124,7 @@ func TestNothingLingers(t *testing.T) {
 		port := raw(t, func(_ net.Conn, in *bufio.Reader) { io.Copy(io.Discard, in) })
 		p := &TCP{Target: Target{Addr: own}, Port: port}
 		for range probes {
-			p.Attempt(t.Context(), patience)
+			p.Attempt(t.Context(), within(patience, Plain))
 		}
 		if n := timeWait(t, port); n > probes/20 {
 			t.Errorf("%d connections of %d are in TIME_WAIT", n, probes)

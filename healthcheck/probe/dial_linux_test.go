@@ -73,7 +73,7 @@ func TestSlowHandshake(t *testing.T) {
 	defer queued.Close()
 
 	p := &TCP{Target: Target{Addr: own}, Port: peer.Port()}
-	if r := p.Attempt(t.Context(), 20*time.Millisecond); r.Outcome != "timed_out" {
+	if r := p.Attempt(t.Context(), within(20*time.Millisecond, Plain)); r.Outcome != "timed_out" {
 		t.Errorf("with a full queue: %+v", r)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
@@ -89,7 +89,7 @@ func TestSlowHandshake(t *testing.T) {
 		}
 	})
 	defer room.Stop()
-	if r := p.Attempt(t.Context(), patience); !r.Passed() {
+	if r := p.Attempt(t.Context(), within(patience, Plain)); !r.Passed() {
 		t.Errorf("when there is room again: %+v", r)
 	}
 }

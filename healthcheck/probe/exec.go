@@ -39,12 +39,7 @@ type Exec struct {
 // run or exceeds a limit: SetupLimit until its process runs, the timeout from
 // then on. The two have different texts, because the first is about this node
 // and the second about the workload.
-func (p *Exec) Attempt(ctx context.Context, timeout time.Duration) Result {
-	return p.AttemptStaged(ctx, timeout, func() {})
-}
-
-// AttemptStaged implements Staged.
-func (p *Exec) AttemptStaged(ctx context.Context, timeout time.Duration, started func()) Result {
+func (p *Exec) Attempt(ctx context.Context, o Order) Result {
 	start := time.Now()
 	kill, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -55,9 +50,9 @@ func (p *Exec) AttemptStaged(ctx context.Context, timeout time.Duration, started
 	var ran atomic.Bool
 	code, err := p.Runner.RunProbe(kill, p.ContainerID, p.Argv, &out, func() {
 		// The text is Docker's.
-		deadline.move(timeout, fmt.Sprintf("Health check exceeded timeout (%v)", timeout))
+		deadline.move(o.Timeout, fmt.Sprintf("Health check exceeded timeout (%v)", o.Timeout))
 		ran.Store(true)
-		started()
+		o.Started()
 	})
 	r := Result{Start: start, End: time.Now(), ExitCode: code}
 	switch reason := deadline.exceeded(r.End); {

@@ -71,7 +71,7 @@ func (row execRow) test(t *testing.T) {
 func checkExec(t *testing.T, run runner, timeout time.Duration, code int, output string, took time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
-		r := (&Exec{Runner: run}).Attempt(t.Context(), timeout)
+		r := (&Exec{Runner: run}).Attempt(t.Context(), within(timeout, Plain))
 		if r.ExitCode != code || r.Output != output {
 			t.Errorf("exit code %d, output %.100q; want %d, %.100q", r.ExitCode, r.Output, code, output)
 		}
@@ -141,7 +141,7 @@ func TestExecKillIsFirst(t *testing.T) {
 			killed = time.Since(begun)
 			return 137, nil
 		})}
-		probe.Attempt(t.Context(), 5*time.Second)
+		probe.Attempt(t.Context(), within(5*time.Second, Plain))
 		if killed != 5*time.Second {
 			t.Errorf("killed after %v", killed)
 		}
@@ -153,7 +153,7 @@ func TestExecAbandoned(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		begun := time.Now()
-		r := (&Exec{Runner: process(0, time.Hour, "", 0)}).Attempt(ctx, time.Minute)
+		r := (&Exec{Runner: process(0, time.Hour, "", 0)}).Attempt(ctx, within(time.Minute, Plain))
 		if took := time.Since(begun); took != 1100*time.Millisecond || r.Passed() {
 			t.Errorf("took %v, result %+v", took, r)
 		}
@@ -180,4 +180,8 @@ func TestDeadlineWithALateTimer(t *testing.T) {
 			t.Errorf("moved: %q", got)
 		}
 	})
+}
+
+func within(timeout time.Duration, m Method) Order {
+	return Order{Timeout: timeout, Method: m, Started: func() {}}
 }

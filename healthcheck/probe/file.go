@@ -60,15 +60,16 @@ type File struct {
 }
 
 // Attempt implements Probe. It passes if the file says healthy and is fresh.
-func (p *File) Attempt(ctx context.Context, timeout time.Duration) Result {
+func (p *File) Attempt(ctx context.Context, o Order) Result {
+	o.Started()
 	r := Result{Start: time.Now(), ExitCode: 1, Phase: PhaseFile}
-	rereads, cancel := context.WithTimeout(ctx, timeout/2) // so that a malformed file is reported as such, not as a timeout
+	rereads, cancel := context.WithTimeout(ctx, o.Timeout/2) // so that a malformed file is reported as such, not as a timeout
 	defer cancel()
 	outcome, problem := ReadStatus(rereads, p.Root, p.Path)
 	r.End = time.Now()
 	switch r.Outcome = outcome; {
-	case r.End.Sub(r.Start) > timeout:
-		r.ExitCode, r.Outcome, r.Output = -1, "timed_out", fmt.Sprintf("Health check exceeded timeout (%v): read the status file", timeout)
+	case r.End.Sub(r.Start) > o.Timeout:
+		r.ExitCode, r.Outcome, r.Output = -1, "timed_out", fmt.Sprintf("Health check exceeded timeout (%v): read the status file", o.Timeout)
 	case problem == "":
 		r.ExitCode, r.Phase, r.Output = 0, "", "the status file says healthy"
 	default:

@@ -143,7 +143,7 @@ func TestFileProbe(t *testing.T) {
 			must(t, os.Mkdir(root+"/d/x", 0o755))
 			c.make(t, root)
 			done := make(chan Result, 1)
-			go func() { done <- (&File{root, c.path}).Attempt(t.Context(), patience) }()
+			go func() { done <- (&File{root, c.path}).Attempt(t.Context(), within(patience, Plain)) }()
 			select {
 			case r := <-done:
 				if r.Outcome != c.word || r.Passed() != (c.word == "healthy") || strings.Contains(r.Output, root) || strings.Contains(r.Output, outside) {
@@ -154,7 +154,7 @@ func TestFileProbe(t *testing.T) {
 			}
 		})
 	}
-	if r := (&File{"/nonexistent", "/health"}).Attempt(t.Context(), patience); r.Passed() {
+	if r := (&File{"/nonexistent", "/health"}).Attempt(t.Context(), within(patience, Plain)); r.Passed() {
 		t.Errorf("no root: %+v", r)
 	}
 }
@@ -167,7 +167,7 @@ func TestFileInTheRootOfAProcess(t *testing.T) {
 	}
 	path := filepath.Join(t.TempDir(), "health")
 	status(t, path, "healthy")
-	if r := (&File{self, path}).Attempt(t.Context(), patience); !r.Passed() {
+	if r := (&File{self, path}).Attempt(t.Context(), within(patience, Plain)); !r.Passed() {
 		t.Errorf("%+v", r)
 	}
 }
@@ -198,7 +198,7 @@ func TestFileRenamed(t *testing.T) {
 	}()
 	p := &File{root, "/health"}
 	for range 1000 {
-		if r := p.Attempt(t.Context(), patience); !r.Passed() {
+		if r := p.Attempt(t.Context(), within(patience, Plain)); !r.Passed() {
 			t.Fatalf("%+v", r)
 		}
 	}
@@ -217,7 +217,7 @@ func TestFileInPlace(t *testing.T) {
 				status(t, path, "healthy")
 			}()
 			p := &File{filepath.Dir(path), "/health"}
-			if r := p.Attempt(t.Context(), time.Second); !r.Passed() || r.End.Sub(r.Start) != 3*statusReread {
+			if r := p.Attempt(t.Context(), within(time.Second, Plain)); !r.Passed() || r.End.Sub(r.Start) != 3*statusReread {
 				t.Errorf("%q: %+v", begun, r)
 			}
 		})

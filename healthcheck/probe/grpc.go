@@ -49,9 +49,9 @@ type GRPC struct {
 
 // Attempt implements Probe. The result is exit code -1 if no answer arrives in
 // time, and 1 for any other failure.
-func (p *GRPC) Attempt(ctx context.Context, timeout time.Duration) Result {
-	return timed(func() Result {
-		l, failure := p.Target.connect(ctx, p.Port, p.TLS, timeout, "h2")
+func (p *GRPC) Attempt(ctx context.Context, o Order) Result {
+	return timed(o, func() Result {
+		l, failure := p.Target.connect(ctx, p.Port, p.TLS, o.Timeout, "h2")
 		if failure != nil {
 			return *failure
 		}
@@ -62,7 +62,7 @@ func (p *GRPC) Attempt(ctx context.Context, timeout time.Duration) Result {
 		defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // grpc-go would wait up to 5 s for a blocked write
 		answer, err := p.check(ctx, conn)
 		if err != nil {
-			return p.failure(ctx, err, conn, timeout)
+			return p.failure(ctx, err, conn, o.Timeout)
 		}
 		return p.judge(answer)
 	})

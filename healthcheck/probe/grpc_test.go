@@ -87,7 +87,7 @@ func TestGRPC(t *testing.T) {
 
 	// Whether the server's close is a reset depends on how much it has read.
 	p := &GRPC{Target: Target{Addr: own}, Port: secure}
-	if r := p.Attempt(t.Context(), patience); r.ExitCode != 1 || !strings.Contains(r.Output, "may expect TLS") {
+	if r := p.Attempt(t.Context(), within(patience, Plain)); r.ExitCode != 1 || !strings.Contains(r.Output, "may expect TLS") {
 		t.Errorf("without TLS: %+v", r)
 	}
 }
@@ -111,7 +111,7 @@ func TestGRPCScheme(t *testing.T) {
 			}
 		}
 	})
-	(&GRPC{Target: Target{Addr: own}, Port: port, TLS: &TLS{ServerName: "shop.test"}}).Attempt(t.Context(), patience)
+	(&GRPC{Target: Target{Addr: own}, Port: port, TLS: &TLS{ServerName: "shop.test"}}).Attempt(t.Context(), within(patience, Plain))
 	if url := <-got; url != "https://shop.test" {
 		t.Errorf("the request is for %q", url)
 	}
@@ -128,14 +128,14 @@ func TestGRPCLeavesNothing(t *testing.T) {
 	}
 	ctx, abandon := context.WithCancel(t.Context())
 	p.Port = raw(t, func(conn net.Conn, in *bufio.Reader) { abandon(); silent(conn, in) })
-	noneLeft(t, func() { p.Attempt(ctx, time.Hour) })
+	noneLeft(t, func() { p.Attempt(ctx, within(time.Hour, Plain)) })
 }
 
 // BenchmarkGRPC includes the server's work.
 func BenchmarkGRPC(b *testing.B) {
 	p := &GRPC{Target: Target{Addr: own}, Port: servedGRPC(b, health.NewServer())}
 	for b.Loop() {
-		if r := p.Attempt(b.Context(), patience); !r.Passed() {
+		if r := p.Attempt(b.Context(), within(patience, Plain)); !r.Passed() {
 			b.Fatal(r)
 		}
 	}

@@ -105,25 +105,16 @@ func (p *HTTP) Request(addr netip.Addr) []byte {
 
 // Attempt implements Probe. The result is exit code -1 if no complete header, or too
 // little of a body with a condition, arrives in time, and 1 for any other failure.
-func (p *HTTP) Attempt(ctx context.Context, timeout time.Duration) Result {
-	return p.get(ctx, timeout, p.Pass)
-}
-
-// AttemptGate implements Gated: only GatePass passes.
-func (p *HTTP) AttemptGate(ctx context.Context, timeout time.Duration) Result {
-	return p.get(ctx, timeout, GatePass)
-}
-
-// AttemptControl implements Gated. It repeats the request over a new
-// connection: in the task's own network stack, only the task can answer.
-func (p *HTTP) AttemptControl(ctx context.Context, timeout time.Duration) Result {
-	r := p.get(ctx, timeout, GatePass)
-	r.Control = true
+//
+// A control repeats the request over a new connection: in the task's own network stack, only the task can answer.
+func (p *HTTP) Attempt(ctx context.Context, o Order) Result {
+	pass := p.Pass
+	if o.Method != Plain {
+		pass = GatePass
+	}
+	r := timed(o, func() Result { return p.exchange(ctx, o.Timeout, pass) })
+	r.Control = o.Method == Control
 	return r
-}
-
-func (p *HTTP) get(ctx context.Context, timeout time.Duration, pass Codes) Result {
-	return timed(func() Result { return p.exchange(ctx, timeout, pass) })
 }
 
 func (p *HTTP) exchange(ctx context.Context, timeout time.Duration, pass Codes) Result {

@@ -121,7 +121,7 @@ func (c exchange) test(t *testing.T) {
 	}
 	noneLeft(t, func() {
 		begun := time.Now()
-		r := p.Attempt(t.Context(), c.timeout)
+		r := p.Attempt(t.Context(), within(c.timeout, Plain))
 		if r.ExitCode != c.code || r.Outcome != c.word || r.By != c.by || !strings.HasPrefix(r.Output, c.output) {
 			t.Errorf("%+v, want %d %s by %s: %s", r, c.code, c.word, c.by, c.output)
 		}
@@ -237,7 +237,7 @@ func TestHTTPBodies(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := httpProbe(served(t, h))
 			for range 5 {
-				if r := p.Attempt(t.Context(), patience); !r.Passed() || r.Output != "HTTP 200 OK" {
+				if r := p.Attempt(t.Context(), within(patience, Plain)); !r.Passed() || r.Output != "HTTP 200 OK" {
 					t.Fatalf("%+v", r)
 				}
 			}
@@ -245,7 +245,7 @@ func TestHTTPBodies(t *testing.T) {
 			best := patience
 			for range 5 {
 				begun := time.Now()
-				p.Attempt(t.Context(), patience)
+				p.Attempt(t.Context(), within(patience, Plain))
 				best = min(best, time.Since(begun))
 			}
 			if best > testutil.Scaled(200*time.Millisecond) {
@@ -256,7 +256,7 @@ func TestHTTPBodies(t *testing.T) {
 	t.Run("of a failure", func(t *testing.T) {
 		p := httpProbe(served(t, endless))
 		p.Path = "/?a=500"
-		r := p.Attempt(t.Context(), patience)
+		r := p.Attempt(t.Context(), within(patience, Plain))
 		if r.ExitCode != 1 || len(r.Output) != MaxOutput || len(r.Answer.Body) != MaxBody || r.Answer.Status != 500 {
 			t.Errorf("%d bytes of output, answer %+v", len(r.Output), r.Answer)
 		}
@@ -294,7 +294,7 @@ func TestHTTPReadsLittle(t *testing.T) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, address)
 		return counting{conn, &n}, err
 	}
-	r := p.Attempt(t.Context(), patience)
+	r := p.Attempt(t.Context(), within(patience, Plain))
 	if r.Outcome != "500" || r.Answer.ContentType != "text/plain; charset=utf-8" || n.Load() > maxSkip+16<<10 {
 		t.Errorf("%s, %d bytes read", r.Outcome, n.Load())
 	}
@@ -305,14 +305,14 @@ func TestHTTPRequest(t *testing.T) {
 	seen := make(chan *http.Request, 1)
 	port := served(t, func(_ http.ResponseWriter, r *http.Request) { seen <- r })
 	p := httpProbe(port)
-	r := p.Attempt(t.Context(), patience)
+	r := p.Attempt(t.Context(), within(patience, Plain))
 	got := <-seen
 	if !r.Passed() || got.Method != "GET" || got.RequestURI != "/health?a=b" || got.Proto != "HTTP/1.1" || !got.Close ||
 		got.Host != fmt.Sprintf("127.0.0.1:%d", port) || got.Header.Get("X-Forwarded-Proto") != "https" || got.Header.Get("Accept-Encoding") != "" {
 		t.Errorf("%+v: %+v", r, got)
 	}
 	p.Header = []Header{{"Host", "shop.example"}, {"X-Forwarded-Proto", "http"}, {"Authorization", "Basic"}}
-	p.Attempt(t.Context(), patience)
+	p.Attempt(t.Context(), within(patience, Plain))
 	got = <-seen
 	if got.Host != "shop.example" || len(got.Header["X-Forwarded-Proto"]) != 1 || got.Header.Get("X-Forwarded-Proto") != "http" || got.Header.Get("Authorization") != "Basic" {
 		t.Errorf("%+v", got)
@@ -337,14 +337,14 @@ func TestIPv6Only(t *testing.T) {
 	defer server.Close()
 	port := l.Addr().(*net.TCPAddr).AddrPort().Port()
 	target := Target{Addr: own, Addr6: netip.IPv6Loopback()}
-	r := (&HTTP{Target: target, Port: port, Path: "/", Pass: Codes{{200, 399}}}).Attempt(t.Context(), patience)
+	r := (&HTTP{Target: target, Port: port, Path: "/", Pass: Codes{{200, 399}}}).Attempt(t.Context(), within(patience, Plain))
 	if r.ExitCode != 0 {
 		t.Fatalf("%+v", r)
 	}
 	if host := <-hosts; host != l.Addr().String() {
 		t.Errorf("asked for %q", host)
 	}
-	if r := (&TCP{Target: target, Port: port}).Attempt(t.Context(), patience); r.ExitCode != 0 {
+	if r := (&TCP{Target: target, Port: port}).Attempt(t.Context(), within(patience, Plain)); r.ExitCode != 0 {
 		t.Errorf("%+v", r)
 	}
 }
@@ -360,10 +360,10 @@ func TestNoOtherHost(t *testing.T) {
 	}
 	port := served(t, func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, there, http.StatusFound) })
 	p := httpProbe(port)
-	if r := p.Attempt(t.Context(), patience); !r.Passed() || r.Outcome != "302" {
+	if r := p.Attempt(t.Context(), within(patience, Plain)); !r.Passed() || r.Outcome != "302" {
 		t.Errorf("%+v", r)
 	}
-	if r := p.AttemptGate(t.Context(), patience); r.Passed() || r.Answer.Status != 302 {
+	if r := p.Attempt(t.Context(), within(patience, Gated)); r.Passed() || r.Answer.Status != 302 {
 		t.Errorf("in a gate: %+v", r)
 	}
 	if n := contacted.Load(); n != 0 {
@@ -377,16 +377,16 @@ func TestControlProbe(t *testing.T) {
 	status.Store(404)
 	port := served(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "body", int(status.Load())) })
 	p := httpProbe(port)
-	if r := p.AttemptControl(t.Context(), patience); !r.Control || r.By != Application || r.Passed() || r.Answer.Body != "body\n" {
+	if r := p.Attempt(t.Context(), within(patience, Control)); !r.Control || r.By != Application || r.Passed() || r.Answer.Body != "body\n" {
 		t.Errorf("%+v", r)
 	}
 	status.Store(200)
-	if r := p.AttemptControl(t.Context(), patience); !r.Control || !r.Passed() {
+	if r := p.Attempt(t.Context(), within(patience, Control)); !r.Control || !r.Passed() {
 		t.Errorf("%+v", r)
 	}
 	status.Store(404)
 	p.Target.Shared = true
-	if r := p.AttemptControl(t.Context(), patience); r.By != Unknown || r.Answer.Status != 404 || r.Answer.Body != "" {
+	if r := p.Attempt(t.Context(), within(patience, Control)); r.By != Unknown || r.Answer.Status != 404 || r.Answer.Body != "" {
 		t.Errorf("in the host's network: %+v", r)
 	}
 }

@@ -52,7 +52,7 @@ func TestPhases(t *testing.T) {
 		if c.hangs {
 			timeout = testutil.Scaled(200 * time.Millisecond)
 		}
-		if r := c.probe.Attempt(t.Context(), timeout); r.Phase != want {
+		if r := c.probe.Attempt(t.Context(), within(timeout, Plain)); r.Phase != want {
 			t.Errorf("want phase %q: %+v", want, r)
 		}
 	}
@@ -71,7 +71,7 @@ func TestPageText(t *testing.T) {
 		}
 	}
 	const page = "<html><title>No route</title></html>"
-	r := httpProbe(raw(t, says("HTTP/1.1 404 x\r\nContent-Length: 36\r\n\r\n"+page))).Attempt(t.Context(), patience)
+	r := httpProbe(raw(t, says("HTTP/1.1 404 x\r\nContent-Length: 36\r\n\r\n"+page))).Attempt(t.Context(), within(patience, Plain))
 	if r.Output != "HTTP 404 Not Found: No route" || r.Answer.Text != "No route" || r.Answer.Body != page {
 		t.Errorf("%+v with %+v", r, r.Answer)
 	}

@@ -20,25 +20,23 @@ import (
 // If ctx ends first, the attempt is abandoned: everything it started is
 // killed, and the result is meaningless.
 type Probe interface {
-	Attempt(ctx context.Context, timeout time.Duration) Result
+	Attempt(ctx context.Context, o Order) Result
 }
 
-// Staged is a Probe that needs a set-up before it runs. Any other Probe runs as soon as
-// its attempt begins.
-type Staged interface {
-	Probe
-	// AttemptStaged is Attempt, and calls started when the set-up is over.
-	AttemptStaged(ctx context.Context, timeout time.Duration, started func()) Result
+// Order says how to make an attempt.
+type Order struct {
+	Timeout time.Duration
+	Method  Method
+	Started func() // is called when the set-up is over, and the probe runs
 }
 
-// Gated is a Probe with special attempts for containers that have yet to pass a
-// health gate (profile gate). For any other Probe, the gate uses Attempt and never
-// ends early.
-type Gated interface {
-	Probe
-	// AttemptGate makes an attempt that only GatePass passes.
-	AttemptGate(ctx context.Context, timeout time.Duration) Result
-	// AttemptControl makes a control probe, which finds out whether the task itself
-	// gives the answers.
-	AttemptControl(ctx context.Context, timeout time.Duration) Result
-}
+// Method selects the special attempts for containers that have yet to pass a health gate (profile gate). Only HTTP
+// tells them apart, so the gate of any other probe never ends early.
+type Method int
+
+// The methods.
+const (
+	Plain   Method = iota
+	Gated          // only GatePass passes
+	Control        // likewise, and it finds out whether the task itself gives the answers
+)

@@ -33,7 +33,7 @@ func TestServerSeesNoError(t *testing.T) {
 		})
 		for name, p := range map[string]Probe{"http": httpProbe(port), "tcp": &TCP{Target: Target{Addr: own}, Port: port}} {
 			for range 10 {
-				r := p.Attempt(t.Context(), patience)
+				r := p.Attempt(t.Context(), within(patience, Plain))
 				gaveUp := r.End.Sub(r.Start) >= bodyWait // on a busy machine
 				if err := <-ended; err != nil && !errors.Is(err, io.EOF) && !gaveUp {
 					t.Fatalf("%s, %s: the server sees: %v", name, status, err)

@@ -41,8 +41,9 @@ type link struct {
 	finish   func()     // see Target.open
 }
 
-// timed runs an attempt, and adds its times to the result.
-func timed(attempt func() Result) Result {
+// timed runs an attempt that needs no set-up, and adds its times to the result.
+func timed(o Order, attempt func() Result) Result {
+	o.Started()
 	start := time.Now()
 	r := attempt()
 	r.Start, r.End = start, time.Now()

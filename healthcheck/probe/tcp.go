@@ -5,7 +5,6 @@ package probe
 import (
 	"context"
 	"fmt"
-	"time"
 )
 
 // TCP opens a connection to a port of the task. It passes if the connection opens.
@@ -16,9 +15,9 @@ type TCP struct {
 
 // Attempt implements Probe. The result is exit code -1 if the connection does
 // not open in time, and 1 if it is refused.
-func (p *TCP) Attempt(ctx context.Context, timeout time.Duration) Result {
-	return timed(func() Result {
-		l, failure := p.Target.connect(ctx, p.Port, nil, timeout)
+func (p *TCP) Attempt(ctx context.Context, o Order) Result {
+	return timed(o, func() Result {
+		l, failure := p.Target.connect(ctx, p.Port, nil, o.Timeout)
 		if failure != nil {
 			return *failure
 		}

@@ -43,7 +43,7 @@ func expect(t *testing.T, p Probe, outcome, output string) (r Result) {
 	if outcome == "timed_out" {
 		timeout = 200 * time.Millisecond
 	}
-	noneLeft(t, func() { r = p.Attempt(t.Context(), timeout) })
+	noneLeft(t, func() { r = p.Attempt(t.Context(), within(timeout, Plain)) })
 	if r.Outcome != outcome || !strings.Contains(r.Output, output) || r.Passed() != (outcome == "200" || outcome == Serving) {
 		t.Errorf("%+v, want %s with %q", r, outcome, output)
 	}

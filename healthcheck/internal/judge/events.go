@@ -112,20 +112,10 @@ type Order struct {
 	At    time.Time // of Wait
 }
 
-// Method is how an attempt is made.
-type Method int
-
-// The methods: see probe.Gated.
-const (
-	Plain Method = iota
-	Gated
-	Control
-)
-
 // Attempt says how to make an attempt.
 type Attempt struct {
 	With    taskhealth.Role // whose probe it runs; Checks and Sockets have none
-	Method  Method
+	Method  probe.Method
 	Timeout time.Duration
 
 	AfterPass, AfterFailure taskhealth.Look

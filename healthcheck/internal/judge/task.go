@@ -8,6 +8,7 @@ import (
 	"satld/healthcheck/internal/eject"
 	"satld/healthcheck/internal/listening"
 	"satld/healthcheck/internal/load"
+	"satld/healthcheck/probe"
 	"satld/healthcheck/taskhealth"
 	"satld/internal/model/advisory"
 	"satld/internal/model/condition"
@@ -96,9 +97,9 @@ func (t *Task) Attempt(track Track, now time.Time) Attempt {
 		a.Timeout = w.TimeoutAt(now)
 		a.AfterPass, a.AfterFailure = w.vitalsWanted(now)
 		if w.Start.Gate.controlDue {
-			a.Method = Control
+			a.Method = probe.Control
 		} else if w.inGate() {
-			a.Method = Gated
+			a.Method = probe.Gated
 		}
 	}
 	return a

@@ -17,7 +17,7 @@ import (
 var (
 	roleNames     = []string{taskhealth.Live: "live", taskhealth.Ready: "ready", taskhealth.Checks: "none"}
 	statusNames   = []string{taskhealth.Starting: "starting", taskhealth.Healthy: "healthy", taskhealth.Unhealthy: "unhealthy"}
-	methodNames   = []string{judge.Plain: "probe", judge.Gated: "gate", judge.Control: "control"}
+	methodNames   = []string{probe.Plain: "probe", probe.Gated: "gate", probe.Control: "control"}
 	loadNames     = []string{condition.Calm: "calm", condition.Stalled: "stalled", condition.Shedding: "shedding", condition.Busy: "busy"}
 	overloadNames = []string{condition.NoOverload: "none", condition.ProbeTimesOut: "times-out", condition.ProbeCannotRun: "cannot-run"}
 	fitNames      = []string{"chosen", "untried", "waived", "proved"}

@@ -37,9 +37,10 @@ type fakeProbe struct {
 }
 
 // Attempt also works for a frozen daemon, whose timers would take a probe that is held up for a failure.
-func (f fakeProbe) Attempt(ctx context.Context, timeout time.Duration) probe.Result {
+func (f fakeProbe) Attempt(ctx context.Context, o probe.Order) probe.Result {
+	o.Started()
 	start := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
 	status, answered := f.ask(ctx)
 	if !answered {

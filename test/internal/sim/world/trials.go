@@ -116,12 +116,13 @@ type trialProbe struct {
 	m  *machine
 }
 
-func (f trialProbe) Attempt(ctx context.Context, timeout time.Duration) probe.Result {
+func (f trialProbe) Attempt(ctx context.Context, o probe.Order) probe.Result {
+	o.Started()
 	r, takes := probe.Result{Start: time.Now(), Output: fmt.Sprint("HTTP ", operator.TrialPasses), By: probe.Application}, time.Millisecond
 	f.m.w.locked(func() {
 		p := f.m.processes[f.id]
 		if within(0, p.timesOutUntil()) {
-			r.ExitCode, r.Output, r.By, takes = -1, "no answer", probe.Nothing, timeout
+			r.ExitCode, r.Output, r.By, takes = -1, "no answer", probe.Nothing, o.Timeout
 		} else if p.answers() {
 			r.ExitCode, r.Output = 1, fmt.Sprint("HTTP ", operator.TrialFails)
 		}
