@@ -28,7 +28,9 @@ func Check(ctx context.Context, cfg Config, subnets []netip.Prefix) (out []findi
 	if r.run == nil {
 		r.run = command.Run
 	}
-	r.kernel = cfg.kernel(r.run)
+	if r.kernel = cfg.kernel(r.run); r.kernel == nil {
+		return append(out, Topic.Unchecked(errNoPF))
+	}
 	unusable := Topic.Failure // New fails
 	if cfg.CheckOnly {
 		out, unusable = append(out, Topic.Warning("published ports are not redirected: pf rules are only checked (--redirect pf-check)", "")), Topic.Warning

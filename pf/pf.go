@@ -65,15 +65,19 @@ type Config struct {
 	CheckOnly bool
 	Logger    *slog.Logger   // nil: slog.Default
 	Run       command.Runner // nil: command.Run, and system calls where they can replace a command
+	// Kernel returns the way to pf's tables and status, given the runner of commands; nil: bsdsys.Host.
+	Kernel func(command.Runner) bsdsys.Kernel
 	// KillStates kills states by their IDs and returns how many existed; nil: through
 	// /dev/pf.
 	KillStates func(ids []uint64) (killed int, err error)
 }
 
-// kernel returns the way to pf's tables and status. A caller's own runner gets all operations.
+var errNoPF = errors.New("pf exists only on FreeBSD: choose another --redirect")
+
+// kernel returns nil if this system has no pf.
 func (c Config) kernel(run command.Runner) bsdsys.Filter {
-	if c.Run != nil || bsdsys.Host == nil {
-		return bsdsys.Tools{Run: run}
+	if c.Kernel != nil {
+		return c.Kernel(run)
 	}
 	return bsdsys.Host
 }
@@ -110,7 +114,9 @@ func New(ctx context.Context, cfg Config) (*Redirector, error) {
 	}
 	timeout := &command.AdaptiveTimeout{Min: Timeout, Max: maxTimeout}
 	r.run = timeout.Runner(r.run)
-	r.kernel = cfg.kernel(r.run)
+	if r.kernel = cfg.kernel(r.run); r.kernel == nil {
+		return nil, errNoPF
+	}
 	if r.cfg.Addrs == nil {
 		r.cfg.Addrs = HostAddrs
 	}

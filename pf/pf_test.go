@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"os"
@@ -16,14 +17,16 @@ import (
 
 	"pgregory.net/rapid"
 
+	"satld/internal/host/bsdsys"
 	"satld/internal/host/command"
 	"satld/internal/host/finding"
+	"satld/test/fakefreebsd/toolkernel"
 	"satld/traffic/redirect"
 )
 
 func configOf(m *memory) Config {
 	return Config{
-		Group: "satl01234567g", Run: m.run,
+		Group: "satl01234567g", Run: m.run, Kernel: toolkernel.New,
 		Uplinks: func(context.Context) ([]string, error) { return []string{"vtnet0"}, nil },
 		Addrs: func() ([]netip.Addr, error) {
 			return []netip.Addr{netip.MustParseAddr("192.0.2.1"), front.Gateway()}, nil
@@ -418,5 +421,15 @@ func TestAdvisedLinesAgree(t *testing.T) {
 		if !slices.Equal(lines, advisedLines) {
 			t.Errorf("%s has %q", name, lines)
 		}
+	}
+}
+
+func TestSystemWithoutPF(t *testing.T) {
+	none := Config{Kernel: func(command.Runner) bsdsys.Kernel { return nil }}
+	if _, err := New(t.Context(), none); !errors.Is(err, errNoPF) {
+		t.Errorf("New: %v", err)
+	}
+	if got := fmt.Sprint(Check(t.Context(), none, nil)); !strings.Contains(got, errNoPF.Error()) {
+		t.Errorf("Check: %s", got)
 	}
 }

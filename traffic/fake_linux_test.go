@@ -17,6 +17,7 @@ import (
 	"satld/internal/host/finding"
 	"satld/pf"
 	"satld/test/fakefreebsd"
+	"satld/test/fakefreebsd/toolkernel"
 	"satld/test/fakefreebsd/world"
 	"satld/test/testutil"
 	"satld/traffic/redirect"
@@ -36,7 +37,7 @@ const (
 func client(n int) string { return fmt.Sprintf("203.0.113.7:%d", 40000+n) }
 
 var fakeConfig = pf.Config{
-	Group: "satl01234567g", Run: command.Run,
+	Group: "satl01234567g", Run: command.Run, Kernel: toolkernel.New,
 	Uplinks: func(context.Context) ([]string, error) { return []string{"vtnet0"}, nil },
 	Addrs:   func() ([]netip.Addr, error) { return []netip.Addr{netip.MustParseAddr(fakeHost), addr(1)}, nil },
 }
@@ -301,7 +302,7 @@ func TestFakeHostFirewallIsLeftAlone(t *testing.T) {
 		}
 	}
 	n.MainRuleset("pass all\n")
-	if _, err := pf.New(t.Context(), pf.Config{Run: command.Run}); err == nil || !strings.Contains(err.Error(), `nat-anchor "satl/*"; rdr-anchor "satl/*"; no nat tagged satl; no rdr tagged satl; anchor "satl/*"`) {
+	if _, err := pf.New(t.Context(), pf.Config{Run: command.Run, Kernel: toolkernel.New}); err == nil || !strings.Contains(err.Error(), `nat-anchor "satl/*"; rdr-anchor "satl/*"; no nat tagged satl; no rdr tagged satl; anchor "satl/*"`) {
 		t.Errorf("without the anchor lines: %v", err)
 	}
 }

@@ -18,10 +18,10 @@ import (
 	"satld/test/fakefreebsd/world"
 )
 
-type kernel struct{ bsdsys.Tools }
+type kernel struct{ Run command.Runner }
 
 // New returns a kernel that uses the tools of a runner.
-func New(run command.Runner) bsdsys.Kernel { return kernel{bsdsys.Tools{Run: run}} }
+func New(run command.Runner) bsdsys.Kernel { return kernel{Run: run} }
 
 // OfFake returns the kernel of the fake FreeBSD whose tools are in PATH.
 func OfFake() bsdsys.Kernel {
