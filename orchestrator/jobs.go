@@ -45,7 +45,7 @@ func startsRun(v View, spec *api.ServiceSpec, rollback bool) bool {
 	case !revision.Same(&job.Spec, spec):
 		return true
 	case jobrun.Abandoned(job): // a rollback may have returned to a migration that never completed
-		history := revision.Read(view.Tx(v), job)
+		history := revision.Read(v.Tx, job)
 		target := history.Numbered(history.Current().Returns)
 		return target != nil && target.Outcome != revision.Completed
 	}

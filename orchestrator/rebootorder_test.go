@@ -12,7 +12,6 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
 	"satld/internal/store/storepeek"
-	"satld/orchestrator/internal/view"
 )
 
 func TestDependenciesOfARestart(t *testing.T) {
@@ -48,7 +47,7 @@ func TestDependenciesOfARestart(t *testing.T) {
 					}
 					return script{}
 				})
-				s.failWith(storepeek.TasksOf(view.Tx(s.view()), "db")[0], reboot)
+				s.failWith(storepeek.TasksOf(s.view().Tx, "db")[0], reboot)
 				s.failWith(s.serving()[0], c.end)
 				if took := s.awaitServing("v1", 1); took < c.wait || took > c.wait+3*time.Second {
 					t.Errorf("it has waited for %v, want %v\n%s", took, c.wait, s.dump())

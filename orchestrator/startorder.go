@@ -33,7 +33,7 @@ func FailedFirstJob(tx store.ReadTx, service *api.Service) *api.Task {
 	}
 	v := view.Of(tx, service.ID, "")
 	for _, name := range view.HeldBy(v) {
-		if run := view.Jobs(v)[name]; run.Failed() && slices.ContainsFunc(v.Tasks, task.Live) {
+		if run := v.Jobs[name]; run.Failed() && slices.ContainsFunc(v.Tasks, task.Live) {
 			return run.Failure
 		}
 	}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
-	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/healthcheck"
 	"satld/internal/model/facts"
@@ -27,9 +26,7 @@ import (
 // Snapshot is a service at a point in time: its view, and what follows from it. It never changes.
 type Snapshot struct {
 	view.View
-	Now  time.Time
-	Tx   store.ReadTx           // may be nil
-	Jobs map[string]view.JobRun // see view.Jobs
+	Now time.Time
 
 	Tasks List    // in the order of the view
 	Slots []*Slot // those that have tasks, sorted by key
@@ -69,7 +66,7 @@ type Snapshot struct {
 
 // Bare returns a snapshot that only has the tasks, in their slots and with their reported roles. The service may be nil.
 func Bare(v view.View, now time.Time) *Snapshot {
-	s := &Snapshot{View: v, Now: now, Tx: view.Tx(v), Jobs: view.Jobs(v), Tasks: make(List, len(v.Tasks))}
+	s := &Snapshot{View: v, Now: now, Tasks: make(List, len(v.Tasks))}
 	tasks := make([]Task, len(v.Tasks)) // one allocation for all
 	for i, t := range v.Tasks {
 		tasks[i] = s.wrap(t)

@@ -13,7 +13,7 @@ import (
 // Dependencies returns the views of all that a service depends on, also by way of others. It leaves out those
 // that depend on the service in turn, because the members of a cycle would wait for each other without end.
 func Dependencies(v View) (all []View) {
-	if v.tx == nil {
+	if v.Tx == nil {
 		return nil
 	}
 	isOwn := func(s *api.Service) bool { return s.ID == v.Service.ID }
@@ -21,7 +21,7 @@ func Dependencies(v View) (all []View) {
 		if slices.ContainsFunc(v.reachable(other), isOwn) {
 			continue
 		}
-		dependency := Of(v.tx, other.ID, "")
+		dependency := Of(v.Tx, other.ID, "")
 		dependency.Stepped, dependency.Elected = v.Stepped, v.Elected
 		all = append(all, dependency)
 	}
@@ -34,7 +34,7 @@ func (v View) reachable(from *api.Service) (all []*api.Service) {
 	var visit func(*api.Service)
 	visit = func(s *api.Service) {
 		for _, name := range depends.Names(s.Spec.Annotations.Labels) {
-			if other := Named(View{Service: s, tx: v.tx}, name); other != nil && !seen[other.ID] {
+			if other := Named(View{Service: s, Tx: v.Tx}, name); other != nil && !seen[other.ID] {
 				seen[other.ID], all = true, append(all, other)
 				visit(other)
 			}

@@ -24,11 +24,11 @@ import (
 	"satld/swarmspec"
 )
 
-// readDependencies sets Awaits and jobs.
+// readDependencies sets Awaits and Jobs.
 func (v *View) readDependencies() {
 	after := depends.After(v.Service.Spec.Annotations.Labels)
 	if len(after) > 0 {
-		v.jobs = map[string]JobRun{}
+		v.Jobs = map[string]JobRun{}
 	}
 	for _, name := range after {
 		if !v.readDependency(name) {
@@ -41,29 +41,29 @@ func (v *View) readDependencies() {
 func (v *View) readDependency(name string) (ready bool) {
 	other := Named(*v, name)
 	if other == nil {
-		v.jobs[name] = JobRun{}
+		v.Jobs[name] = JobRun{}
 		return false
 	}
-	tasks := slices.Collect(storepeek.EachTaskOf(v.tx, other.ID))
+	tasks := slices.Collect(storepeek.EachTaskOf(v.Tx, other.ID))
 	if other.JobStatus != nil {
 		run := RunOf(other, tasks)
-		v.jobs[name] = run
+		v.Jobs[name] = run
 		return run.Complete && !run.givenUpFor(v.Service) || run.Failed() && migratedEarlier(v.Service, other, tasks)
 	}
 	// No service starts after a task that is about to end with its machine.
 	tasks = slices.DeleteFunc(tasks, func(t *api.Task) bool {
-		return task.Occupies(t) && swarmspec.ShutsDown(storepeek.Node(v.tx, t.NodeID))
+		return task.Occupies(t) && swarmspec.ShutsDown(storepeek.Node(v.Tx, t.NodeID))
 	})
 	if !specs.Managed(v.Service) || specs.EndsByDesign(v.Service, v.Tasks) {
-		tasks = outlasting(v.tx, other, tasks)
+		tasks = outlasting(v.Tx, other, tasks)
 	}
 	return healthy(other, tasks)
 }
 
 // Named returns the service that the one of a view refers to by a name, or nil. In a stack, the name needs no prefix.
 func Named(v View, name string) *api.Service {
-	exists := func(name string) bool { return storepeek.ServiceNamed(v.tx, name) != nil }
-	return storepeek.ServiceNamed(v.tx, swarmspec.InStack(v.Service.Spec.Annotations.Labels[dockerlabel.Stack], name, exists))
+	exists := func(name string) bool { return storepeek.ServiceNamed(v.Tx, name) != nil }
+	return storepeek.ServiceNamed(v.Tx, swarmspec.InStack(v.Service.Spec.Annotations.Labels[dockerlabel.Stack], name, exists))
 }
 
 // healthy reports whether others may start after a service: a task of it serves, or all its tasks have completed.
@@ -123,7 +123,7 @@ func HeldBy(v View) []string {
 		return nil
 	}
 	// A job holds back new versions, see snapshot.Gate. It must not keep the one that has served from restarting.
-	return slices.DeleteFunc(slices.Clone(v.Awaits), func(name string) bool { return v.jobs[name].Job != nil && !NeverStarted(v, name) })
+	return slices.DeleteFunc(slices.Clone(v.Awaits), func(name string) bool { return v.Jobs[name].Job != nil && !NeverStarted(v, name) })
 }
 
 // NeverStarted reports whether all tasks of a service have waited for another service from the beginning.
@@ -132,7 +132,7 @@ func NeverStarted(v View, after string) bool {
 		// If its update has stopped, it was scaled to 0, and gets tasks of the version that has served, if any has.
 		switch rolloutstate.Of(v.Service.UpdateStatus).Phase {
 		case rolloutstate.Paused, rolloutstate.PausedByJob, rolloutstate.AwaitingPromotion:
-			return revision.Read(v.tx, v.Service).Stable() == nil
+			return revision.Read(v.Tx, v.Service).Stable() == nil
 		}
 		return true
 	}

@@ -42,15 +42,11 @@ type View struct {
 	// Unreachable has the IDs of the tasks whose nodes fail to answer the leader, or say that they do not serve.
 	Unreachable map[string]bool
 
-	jobs map[string]JobRun
-	tx   store.ReadTx
+	// Jobs has the jobs that the service starts after, by the names in its label. A name of no service has the zero value.
+	Jobs map[string]JobRun
+	// Tx is the immutable transaction that the view is from, or nil. Few plans need the service's revisions, so these are read late.
+	Tx store.ReadTx
 }
-
-// Jobs returns the jobs that a service starts after, by the names in its label. A name of no service has the zero value.
-func Jobs(v View) map[string]JobRun { return v.jobs }
-
-// Tx returns the immutable transaction that a view is from, or nil. Few plans need the service's revisions, so these are read late.
-func Tx(v View) store.ReadTx { return v.tx }
 
 // DependsOnOthers reports whether a service waits for something that no event of its own tasks
 // or their nodes announces: for other services to be healthy, to complete, or to leave a draining node.
@@ -79,7 +75,7 @@ func runsMigration(t *api.Task) bool {
 
 // Bare reads a service, its tasks and the cluster, without what only Plan needs.
 func Bare(tx store.ReadTx, serviceID string) View {
-	return View{Service: storepeek.Service(tx, serviceID), Tasks: slices.Collect(storepeek.EachTaskOf(tx, serviceID)), Cluster: storepeek.Cluster(tx), tx: tx}
+	return View{Service: storepeek.Service(tx, serviceID), Tasks: slices.Collect(storepeek.EachTaskOf(tx, serviceID)), Cluster: storepeek.Cluster(tx), Tx: tx}
 }
 
 // Of reads one service. leader is the ID of the leading node.
@@ -149,7 +145,7 @@ func All(tx store.ReadTx, leader string) map[string]View {
 	busy := vacating(tx, byID)
 	views := make(map[string]View, len(services))
 	for _, s := range services {
-		views[s.ID] = View{Service: s, Nodes: byID, Cluster: cluster, Vacating: busy, tx: tx}
+		views[s.ID] = View{Service: s, Nodes: byID, Cluster: cluster, Vacating: busy, Tx: tx}
 	}
 	for t := range tasks {
 		if t.ServiceID == "" {
