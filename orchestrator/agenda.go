@@ -173,9 +173,7 @@ func (a *agenda) first(now time.Time) time.Time {
 	}
 	at := loop.Earliest(a.full, a.tidy)
 	for _, t := range a.services {
-		if t.Before(at) {
-			at = t
-		}
+		at = loop.Earlier(at, t)
 	}
 	return at
 }

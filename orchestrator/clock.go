@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 
 	"satld/internal/model/taskstate"
+	"satld/internal/util/loop"
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/task"
@@ -56,11 +57,11 @@ func isAhead(t *snapshot.Task, now time.Time) bool {
 func atMostNow(t *snapshot.Task, now time.Time, nth int) *snapshot.Draft {
 	d := t.Edit()
 	for _, at := range limitStarts(&d.State) {
-		*at = atMost(*at, now)
+		*at = loop.Earlier(*at, now)
 	}
 	d.State.Restart.Used.Times = nil
 	for _, at := range t.State.Restart.Used.Times {
-		d.State.Restart.Used.Times = append(d.State.Restart.Used.Times, atMost(at, now))
+		d.State.Restart.Used.Times = append(d.State.Restart.Used.Times, loop.Earlier(at, now))
 	}
 	if task.CreatedAt(t.Task).After(now) {
 		d.Meta.CreatedAt = ptypes.MustTimestampProto(now.Add(-time.Duration(nth)))
@@ -69,13 +70,6 @@ func atMostNow(t *snapshot.Task, now time.Time, nth int) *snapshot.Draft {
 		d.Status.AppliedAt = ptypes.MustTimestampProto(now) // used unless the node's own timestamp is older
 	}
 	return d
-}
-
-func atMost(at, limit time.Time) time.Time {
-	if at.After(limit) {
-		return limit
-	}
-	return at
 }
 
 // minStep is the smallest step of the clock that restarts time limits. Some hypervisors make small

@@ -24,18 +24,17 @@ func (c *chooser) sharedFor(t *api.Task, inPlace bool) shared {
 	}
 	s := shared{map[string]int64{}, map[string]int64{}, map[string]int{}, map[string]bool{}}
 	counted := map[string]bool{}
-	release := func(o *api.Task, cpus, memory int64) {
+	release := func(o *api.Task, room Amount) {
 		counted[o.ID] = true
-		s.cpus[o.NodeID] += cpus
-		s.memory[o.NodeID] += memory
+		s.cpus[o.NodeID] += room.NanoCPUs
+		s.memory[o.NodeID] += room.Bytes
 		if o.ServiceID == t.ServiceID && !task.Canceled(o) {
 			s.replicas[o.NodeID]++
 		}
 	}
 	if inPlace {
 		for _, o := range c.slotMates(t) {
-			cpus, memory := Reservation(&o.Spec)
-			release(o, cpus, memory)
+			release(o, Reserved(&o.Spec))
 			s.ports[o.ID] = true
 		}
 	}
@@ -44,9 +43,8 @@ func (c *chooser) sharedFor(t *api.Task, inPlace bool) shared {
 			if counted[next.ID] || counted[old.ID] || c.usage.inPlace[old.ID] != nil {
 				continue
 			}
-			oldCPUs, oldMemory := Reservation(&old.Spec)
-			cpus, memory := Reservation(&next.Spec)
-			release(old, min(cpus, oldCPUs), min(memory, oldMemory))
+			held, wanted := Reserved(&old.Spec), Reserved(&next.Spec)
+			release(old, Amount{min(held.Bytes, wanted.Bytes), min(held.NanoCPUs, wanted.NanoCPUs)})
 			break
 		}
 	}
@@ -67,10 +65,16 @@ func (c *chooser) slotMates(t *api.Task) (mates []*api.Task) {
 	return mates
 }
 
-// Reservation returns what a task of a spec reserves on its node.
-func Reservation(spec *api.TaskSpec) (cpus, memory int64) {
+// Amount is a reservation of memory and CPU.
+type Amount struct{ Bytes, NanoCPUs int64 }
+
+// Minus returns the difference of two amounts.
+func (a Amount) Minus(b Amount) Amount { return Amount{a.Bytes - b.Bytes, a.NanoCPUs - b.NanoCPUs} }
+
+// Reserved returns what a task of a spec reserves on its node.
+func Reserved(spec *api.TaskSpec) Amount {
 	if r := spec.Resources; r != nil && r.Reservations != nil {
-		return r.Reservations.NanoCPUs, r.Reservations.MemoryBytes
+		return Amount{r.Reservations.MemoryBytes, r.Reservations.NanoCPUs}
 	}
-	return 0, 0
+	return Amount{}
 }

@@ -99,11 +99,13 @@ func (u *usage) count(t *api.Task, n int) {
 	}
 	if !task.Canceled(t) {
 		l.tasks += n
-		add(l.byService, t.ServiceID, n)
+		if l.byService[t.ServiceID] += n; l.byService[t.ServiceID] == 0 {
+			delete(l.byService, t.ServiceID)
+		}
 	}
-	cpus, memory := Reservation(&t.Spec)
-	l.cpus += int64(n) * cpus
-	l.memory += int64(n) * memory
+	room := Reserved(&t.Spec)
+	l.cpus += int64(n) * room.NanoCPUs
+	l.memory += int64(n) * room.Bytes
 	if u.loads[t.NodeID] = l; l.tasks == 0 && l.cpus == 0 && l.memory == 0 {
 		delete(u.loads, t.NodeID)
 	}
@@ -116,12 +118,6 @@ func (u *usage) count(t *api.Task, n int) {
 		if u.ports[k] = slices.DeleteFunc(u.ports[k], func(c portaddr.Claim[string]) bool { return c.Holder == t.ID }); len(u.ports[k]) == 0 {
 			delete(u.ports, k)
 		}
-	}
-}
-
-func add[K comparable](counts map[K]int, k K, n int) {
-	if counts[k] += n; counts[k] == 0 {
-		delete(counts, k)
 	}
 }
 

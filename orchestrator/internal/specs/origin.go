@@ -157,20 +157,10 @@ func Resized(t *api.Task, spec *api.TaskSpec) *api.Task {
 
 // resourcesDiffer reports whether a task has other limits or reservations than a spec.
 func resourcesDiffer(t *api.Task, spec *api.TaskSpec) bool {
-	return Limits(&t.Spec) != Limits(spec) || Reserved(&t.Spec) != Reserved(spec)
-}
-
-// Amount is a reservation of memory and CPU.
-type Amount struct{ Bytes, NanoCPUs int64 }
-
-// Minus returns the difference of two amounts.
-func (a Amount) Minus(b Amount) Amount { return Amount{a.Bytes - b.Bytes, a.NanoCPUs - b.NanoCPUs} }
-
-// Reserved returns the reservation of a spec.
-func Reserved(spec *api.TaskSpec) Amount {
-	cpus, memory := placement.Reservation(spec)
-	return Amount{Bytes: memory, NanoCPUs: cpus}
+	return Limits(&t.Spec) != Limits(spec) || placement.Reserved(&t.Spec) != placement.Reserved(spec)
 }
 
 // Growth returns by how much a spec reserves more than an earlier one.
-func Growth(before, after *api.TaskSpec) Amount { return Reserved(after).Minus(Reserved(before)) }
+func Growth(before, after *api.TaskSpec) placement.Amount {
+	return placement.Reserved(after).Minus(placement.Reserved(before))
+}

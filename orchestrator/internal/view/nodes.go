@@ -14,6 +14,7 @@ import (
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
+	"satld/orchestrator/internal/placement"
 	"satld/orchestrator/internal/specs"
 	"satld/orchestrator/task"
 	"satld/swarmspec"
@@ -142,10 +143,10 @@ func BalanceOf(tasks iter.Seq[*api.Task]) *Balance {
 }
 
 // Room is what no task has reserved, by node ID.
-type Room map[string]specs.Amount
+type Room map[string]placement.Amount
 
 // Fits reports whether a node has an amount.
-func (r Room) Fits(nodeID string, a specs.Amount) bool {
+func (r Room) Fits(nodeID string, a placement.Amount) bool {
 	left := r[nodeID].Minus(a)
 	lacksMemory, lacksCPU := a.Bytes > 0 && left.Bytes < 0, a.NanoCPUs > 0 && left.NanoCPUs < 0
 	return !lacksMemory && !lacksCPU
@@ -164,10 +165,10 @@ func roomFor(tx store.ReadTx, v View) Room {
 		if _, known := free[t.NodeID]; known || !grows || !described {
 			continue
 		}
-		left := specs.Amount{Bytes: n.Description.Resources.MemoryBytes, NanoCPUs: n.Description.Resources.NanoCPUs}
+		left := placement.Amount{Bytes: n.Description.Resources.MemoryBytes, NanoCPUs: n.Description.Resources.NanoCPUs}
 		for o := range storepeek.EachTaskOn(tx, t.NodeID) {
 			if !task.Ended(o) {
-				left = left.Minus(specs.Reserved(&o.Spec))
+				left = left.Minus(placement.Reserved(&o.Spec))
 			}
 		}
 		free[t.NodeID] = left
