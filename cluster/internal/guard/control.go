@@ -18,7 +18,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"satld/cluster/allocator"
 	"satld/cluster/internal/rpc"
 	"satld/internal/model/reason"
 	"satld/internal/model/stacks"
@@ -66,24 +65,6 @@ func (c *control) ListNodes(ctx context.Context, r *api.ListNodesRequest) (*api.
 		}
 	}
 	return resp, err
-}
-
-// UpdateCluster refuses heartbeats that are too frequent. It names the clock if that keeps SwarmKit
-// from loading the root.
-func (c *control) UpdateCluster(ctx context.Context, r *api.UpdateClusterRequest) (*api.UpdateClusterResponse, error) {
-	if r.Spec != nil {
-		if err := CheckHeartbeat(r.Spec); err != nil {
-			return nil, err
-		}
-	}
-	var cluster *api.Cluster
-	c.store.View(func(tx store.ReadTx) { cluster = store.GetCluster(tx, r.ClusterID) })
-	if cluster != nil {
-		if err := checkRootBegun(cluster); err != nil {
-			return nil, err
-		}
-	}
-	return c.ControlServer.UpdateCluster(ctx, r)
 }
 
 // UpdateNode refuses to demote the last manager, and any manager if the others would then have
@@ -147,17 +128,6 @@ func (c *control) RemoveNode(ctx context.Context, r *api.RemoveNodeRequest) (*ap
 		return nil, status.Errorf(codes.FailedPrecondition, "node %s is not down and can't be removed", node.ID)
 	}
 	return c.ControlServer.RemoveNode(ctx, r)
-}
-
-// RemoveNetwork refuses networks that contain containers without a task, which SwarmKit does
-// not check.
-func (c *control) RemoveNetwork(ctx context.Context, r *api.RemoveNetworkRequest) (*api.RemoveNetworkResponse, error) {
-	var user string
-	c.store.View(func(tx store.ReadTx) { user = allocator.NodeWithContainerIn(tx, r.NetworkID) })
-	if user != "" {
-		return nil, status.Errorf(codes.FailedPrecondition, "network %s is in use by a container on node %s", r.NetworkID, user)
-	}
-	return c.ControlServer.RemoveNetwork(ctx, r)
 }
 
 // RemoveService removes a service, its revisions and the reports about its rollouts.
@@ -276,11 +246,17 @@ func (l limited) UpdateConfig(ctx context.Context, r *api.UpdateConfigRequest) (
 	})
 }
 
+// UpdateCluster also refuses heartbeats that are too frequent. It names the clock if that keeps SwarmKit
+// from loading the root.
 func (l limited) UpdateCluster(ctx context.Context, r *api.UpdateClusterRequest) (*api.UpdateClusterResponse, error) {
 	return checked(ctx, l, r, l.ControlServer.UpdateCluster, func(tx store.ReadTx) error {
-		if r.Spec == nil {
-			return nil
+		var early error
+		if cluster := store.GetCluster(tx, r.ClusterID); cluster != nil {
+			early = checkRootBegun(cluster)
 		}
-		return limits.CheckCluster(tx, r.Spec)
+		if r.Spec == nil {
+			return early
+		}
+		return cmp.Or(CheckHeartbeat(r.Spec), early, limits.CheckCluster(tx, r.Spec))
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"satld/cluster/allocator"
 	"satld/internal/model/jobrun"
 	"satld/internal/model/stacks"
 	"satld/internal/store/storepeek"
@@ -37,8 +38,12 @@ func (l limited) RemoveConfig(ctx context.Context, r *api.RemoveConfigRequest) (
 	})
 }
 
+// RemoveNetwork also refuses networks that contain containers without a task, which SwarmKit does not check.
 func (l limited) RemoveNetwork(ctx context.Context, r *api.RemoveNetworkRequest) (*api.RemoveNetworkResponse, error) {
 	return checked(ctx, l, r, l.ControlServer.RemoveNetwork, func(tx store.ReadTx) error {
+		if user := allocator.NodeWithContainerIn(tx, r.NetworkID); user != "" {
+			return status.Errorf(codes.FailedPrecondition, "network %s is in use by a container on node %s", r.NetworkID, user)
+		}
 		return checkUnused(tx, r.NetworkID, "network "+r.NetworkID, codes.FailedPrecondition)
 	})
 }
