@@ -23,14 +23,14 @@ import (
 )
 
 // claimServices returns what claims depend on, by the ID of each service.
-func claimServices(services []*api.Service, networks []*api.Network, clusters []*api.Cluster) map[string]network.Service {
+func claimServices(services []*api.Service, networks []*api.Network, cluster *api.Cluster) map[string]network.Service {
 	byID := make(map[string]*api.Network, len(networks))
 	for _, n := range networks {
 		byID[n.ID] = n
 	}
 	named := ""
-	for _, c := range clusters {
-		named = c.Spec.Annotations.Labels[swarmspec.LabelNameVIP]
+	if cluster != nil {
+		named = cluster.Spec.Annotations.Labels[swarmspec.LabelNameVIP]
 	}
 	out := make(map[string]network.Service, len(services))
 	for _, s := range services {
@@ -49,9 +49,9 @@ func claimServices(services []*api.Service, networks []*api.Network, clusters []
 	return out
 }
 
-// Claimant returns what the claims of a service depend on. networks are at least its own.
-func Claimant(s *api.Service, networks []*api.Network, clusters []*api.Cluster) network.Service {
-	return claimServices([]*api.Service{s}, networks, clusters)[s.ID]
+// Claimant returns what the claims of a service depend on. networks are at least its own. cluster may be nil.
+func Claimant(s *api.Service, networks []*api.Network, cluster *api.Cluster) network.Service {
+	return claimServices([]*api.Service{s}, networks, cluster)[s.ID]
 }
 
 // hasOwnData reports whether a template gives each task, or each node, a mount of its own.
@@ -63,10 +63,9 @@ func hasOwnData(c *api.ContainerSpec) bool {
 
 // ReadClusterClaims returns what nodes need to know about claims.
 func ReadClusterClaims(tx store.ReadTx, nodes []*api.Node, tasks []*api.Task, services []*api.Service) network.ClusterClaims {
-	networks, _ := store.FindNetworks(tx, store.All) // these fail only for unknown selectors
-	clusters, _ := store.FindClusters(tx, store.All)
-	stored, _ := readClaims(tx) // the allocator logs what cannot be read
-	out := network.ClusterClaims{Services: claimServices(services, networks, clusters), Overlays: make(network.Claims)}
+	networks, _ := store.FindNetworks(tx, store.All) // it fails only for unknown selectors
+	stored, _ := readClaims(tx)                      // the allocator logs what cannot be read
+	out := network.ClusterClaims{Services: claimServices(services, networks, storepeek.Cluster(tx)), Overlays: make(network.Claims)}
 	holders := Holders(nodes, tasks)
 	for _, n := range networks {
 		for a, c := range stored[n.ID] {

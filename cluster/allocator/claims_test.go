@@ -140,7 +140,7 @@ func TestClaimServices(t *testing.T) {
 		{spec: mounting("{{.Service.Name}}-data"), vip: true},
 	} {
 		cluster := &api.Cluster{Spec: api.ClusterSpec{Annotations: labelled(swarmspec.LabelNameVIP, c.cluster).Annotations}}
-		got := claimServices([]*api.Service{{ID: "s", Spec: c.spec}}, nil, []*api.Cluster{cluster})["s"]
+		got := claimServices([]*api.Service{{ID: "s", Spec: c.spec}}, nil, cluster)["s"]
 		if got.VIP != c.vip || got.Named != c.named || got.Distinct != c.distinct {
 			t.Errorf("%v with the default %q: %+v", &c.spec, c.cluster, got)
 		}

@@ -43,9 +43,9 @@ type subnetPool struct {
 }
 
 // poolOf returns the cluster's pool, or one with defaultRange if the cluster has none.
-func poolOf(clusters []*api.Cluster, defaultRange netip.Prefix) (subnetPool, error) {
+func poolOf(c *api.Cluster, defaultRange netip.Prefix) (subnetPool, error) {
 	pool := subnetPool{bits: OverlayBits}
-	for _, c := range clusters {
+	if c != nil {
 		if c.SubnetSize > 0 && c.SubnetSize <= 32 {
 			pool.bits = int(c.SubnetSize)
 		}
@@ -266,8 +266,7 @@ func storeNetwork(s *store.MemoryStore, network *api.Network, defaultPool netip.
 				return status.Errorf(codes.AlreadyExists, "ingress network (%s) is already present", others[i].ID)
 			}
 		}
-		clusters, _ := store.FindClusters(tx, store.All) // fails only for invalid selectors
-		pool, err := poolOf(clusters, defaultPool)
+		pool, err := poolOf(storepeek.Cluster(tx), defaultPool)
 		if err != nil {
 			return err
 		}

@@ -92,7 +92,7 @@ func TestOverlayIPv6Subnet(t *testing.T) {
 // A cluster's subnets come from all its ranges, and have the size that it was created with.
 func TestSubnetPool(t *testing.T) {
 	cluster := &api.Cluster{DefaultAddressPool: []string{"10.2.0.0/26", "10.3.0.0/26"}, SubnetSize: 28}
-	pool, err := poolOf([]*api.Cluster{cluster}, defaultPool)
+	pool, err := poolOf(cluster, defaultPool)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -115,7 +115,7 @@ func readAllocView(tx store.ReadTx, pool netip.Prefix, in scope) (v allocView, e
 	if in.full || len(v.tasks)+len(v.networks) > 0 {
 		v.nodes = slices.Collect(storepeek.EachNode(tx))
 	}
-	clusters, clustersErr := store.FindClusters(tx, store.All)
+	cluster := storepeek.Cluster(tx)
 	if in.full { // also the claims in removed networks
 		v.claims, claimsErr = readClaims(tx)
 	} else {
@@ -123,13 +123,13 @@ func readAllocView(tx store.ReadTx, pool netip.Prefix, in scope) (v allocView, e
 	}
 	if slices.ContainsFunc(v.networks, swarmspec.ClusterAssigns) {
 		v.readAddressHolders(tx)
-		v.claimants = claimServices(v.services, slices.Collect(storepeek.EachNetwork(tx)), clusters)
+		v.claimants = claimServices(v.services, slices.Collect(storepeek.EachNetwork(tx)), cluster)
 	}
 	// Older slots choose a node first: the volume that they used may be there. So do the older tasks of a slot.
 	slices.SortFunc(v.tasks, func(a, b *api.Task) int { return cmp.Or(cmp.Compare(a.Slot, b.Slot), records.OldestFirst(a, b)) })
 	v.tasks = slices.Compact(v.tasks)
-	v.pool, err = poolOf(clusters, pool)
-	return v, errors.Join(err, volumesErr, clustersErr, claimsErr)
+	v.pool, err = poolOf(cluster, pool)
+	return v, errors.Join(err, volumesErr, claimsErr)
 }
 
 // readNetworks reads the networks of the scope and of v.tasks.

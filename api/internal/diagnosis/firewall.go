@@ -41,11 +41,7 @@ func (in Input) readNeighbours(tx store.ReadTx) neighbours {
 	if !slices.ContainsFunc(in.Tasks, reports) || !sharesNetwork(in.Service, storepeek.EachService(tx)) {
 		return noNeighbours
 	}
-	var clusters []*api.Cluster
-	if c := storepeek.Cluster(tx); c != nil {
-		clusters = append(clusters, c)
-	}
-	if allocator.Claimant(in.Service, nil, clusters).Named {
+	if allocator.Claimant(in.Service, nil, storepeek.Cluster(tx)).Named {
 		return byVirtualIP
 	}
 	return byAddress

@@ -3,6 +3,7 @@
 package peertraffic
 
 import (
+	"cmp"
 	"net/netip"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -30,7 +31,7 @@ type clusterView struct {
 	nodeOf   map[string]string                // by the ID of each of these tasks
 	services map[string]*api.Service
 	networks map[string]*api.Network
-	clusters []*api.Cluster
+	cluster  *api.Cluster // empty until the store has one
 	required requiredServices
 	claims   claimView
 
@@ -69,9 +70,8 @@ func readClusterView(tx store.ReadTx) *clusterView {
 		nodeOf: map[string]string{}, services: map[string]*api.Service{}, networks: map[string]*api.Network{},
 		required: newRequiredServices(), claims: newClaimView(), keysChanged: true,
 	}
-	networks, _ := store.FindNetworks(tx, store.All) // these fail only for unknown selectors
-	v.clusters, _ = store.FindClusters(tx, store.All)
-	for _, n := range networks {
+	v.cluster = cmp.Or(storepeek.Cluster(tx), &api.Cluster{})
+	for n := range storepeek.EachNetwork(tx) {
 		v.networks[n.ID] = n
 	}
 	for _, s := range storepeek.Services(tx) {
@@ -191,7 +191,7 @@ func (v *clusterView) setService(id string, s *api.Service) {
 			}
 			return v.networks[id]
 		})
-		service := allocator.Claimant(s, networks, v.clusters)
+		service := allocator.Claimant(s, networks, v.cluster)
 		names.Service, claimant.Claimant = &b, &service
 	}
 	v.set(peers.KindService, id, names)
@@ -210,14 +210,8 @@ func (v *clusterView) setNetwork(id string, n *api.Network) {
 }
 
 func (v *clusterView) setCluster(c *api.Cluster) {
-	named := func() string {
-		if len(v.clusters) == 0 {
-			return ""
-		}
-		return v.clusters[0].Spec.Annotations.Labels[swarmspec.LabelNameVIP]
-	}
-	before := named()
-	if v.clusters = []*api.Cluster{c}; named() != before {
+	before := v.cluster.Spec.Annotations.Labels[swarmspec.LabelNameVIP]
+	if v.cluster = c; c.Spec.Annotations.Labels[swarmspec.LabelNameVIP] != before {
 		v.setAllServices()
 	}
 }
