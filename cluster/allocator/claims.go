@@ -18,6 +18,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
+	"satld/internal/util/nested"
 	"satld/network"
 	"satld/swarmspec"
 )
@@ -91,10 +92,7 @@ func Holders(nodes []*api.Node, tasks []*api.Task) AddressHolders {
 	add := func(attachments []*api.NetworkAttachment, holder network.Owner) {
 		for _, at := range attachments {
 			if p, ok := swarmspec.AttachmentAddr(at); ok && at.Network != nil && swarmspec.IsOverlay(at.Network) && !at.Network.Spec.Ingress {
-				if holders[at.Network.ID] == nil {
-					holders[at.Network.ID] = make(map[netip.Addr]network.Owner)
-				}
-				holders[at.Network.ID][p.Addr()] = holder
+				nested.Put(holders, at.Network.ID, p.Addr(), holder)
 			}
 		}
 	}
@@ -235,13 +233,6 @@ func (c StoredClaim) id() string { return c.NetworkID + "." + c.Addr.String() }
 // overlayClaims are claims by the ID of their network. The subnets of removed networks may overlap others.
 type overlayClaims map[string]network.Claims
 
-func (o overlayClaims) set(c StoredClaim) {
-	if o[c.NetworkID] == nil {
-		o[c.NetworkID] = make(network.Claims)
-	}
-	o[c.NetworkID][c.Addr] = c.Claim
-}
-
 // readClaims returns the claims in the store. If one cannot be read, it returns the others and an error.
 func readClaims(tx store.ReadTx) (overlayClaims, error) {
 	claims := make(overlayClaims)
@@ -267,7 +258,7 @@ func (o overlayClaims) read(tx store.ReadTx, idPrefix, text string) (err error) 
 		if decodeErr := records.Decode(r, &c); decodeErr != nil {
 			err = errors.Join(err, decodeErr)
 		} else {
-			o.set(c)
+			nested.Put(o, c.NetworkID, c.Addr, c.Claim)
 		}
 	}
 	return err
@@ -294,13 +285,9 @@ func VirtualIPs(tx store.ReadTx) (map[string]map[string]netip.Addr, error) {
 	vips := make(map[string]map[string]netip.Addr)
 	for id, claims := range all {
 		for a, c := range claims {
-			if !c.VIP {
-				continue
+			if c.VIP {
+				nested.Put(vips, c.ServiceID, id, a)
 			}
-			if vips[c.ServiceID] == nil {
-				vips[c.ServiceID] = make(map[string]netip.Addr)
-			}
-			vips[c.ServiceID][id] = a
 		}
 	}
 	return vips, err

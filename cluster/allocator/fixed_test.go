@@ -17,6 +17,7 @@ import (
 	"satld/internal/model/diskspace"
 	"satld/internal/model/fixedaddr"
 	"satld/internal/model/taskstate"
+	"satld/internal/util/nested"
 	"satld/orchestrator"
 	"satld/swarmspec"
 )
@@ -90,7 +91,7 @@ func (s *fixedSite) pass() {
 		s.claims = overlayClaims{}
 	}
 	for _, c := range plan.claims.put {
-		s.claims.set(c)
+		nested.Put(s.claims, c.NetworkID, c.Addr, c.Claim)
 	}
 	for _, c := range plan.claims.deleted {
 		delete(s.claims[c.NetworkID], c.Addr)

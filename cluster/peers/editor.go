@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"satld/internal/util/nested"
 	"satld/traffic"
 )
 
@@ -64,7 +65,7 @@ func (e *Editor) Edit(change Items, reported map[string]Report) {
 				for other := range e.at[p.Addr] {
 					touch(other.entry.NodeID)
 				}
-				e.at.add(p.Addr, t)
+				nested.Put(e.at, p.Addr, t, true)
 			}
 		case old != nil:
 			touch(old.entry.NodeID)
@@ -98,7 +99,7 @@ func (e *Editor) drop(n *editedNode, t *editedTask) {
 	delete(e.tasks, t.entry.Backend.TaskID)
 	delete(n.tasks, t)
 	for _, p := range t.entry.Backend.Endpoints {
-		e.at.remove(p.Addr, t)
+		nested.Delete(e.at, p.Addr, t)
 	}
 }
 
@@ -142,16 +143,3 @@ type set[T comparable] map[T]bool
 
 // groups are sets by a key. None is empty.
 type groups[K, T comparable] map[K]set[T]
-
-func (g groups[K, T]) add(k K, member T) {
-	if g[k] == nil {
-		g[k] = make(set[T])
-	}
-	g[k][member] = true
-}
-
-func (g groups[K, T]) remove(k K, member T) {
-	if delete(g[k], member); len(g[k]) == 0 {
-		delete(g, k)
-	}
-}

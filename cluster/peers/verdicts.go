@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"satld/internal/model/condition"
+	"satld/internal/util/nested"
 	"satld/traffic"
 )
 
@@ -251,13 +252,13 @@ func (v *verdicts) setContainers(n *observed) {
 	}
 	for id, b := range n.containers {
 		if !reflect.DeepEqual(earlier[id], b) {
-			v.nodesWith.add(id, n.id)
+			nested.Put(v.nodesWith, id, n.id, true)
 			v.touchedIDs[id] = true
 		}
 	}
 	for id := range earlier {
 		if _, stays := n.containers[id]; !stays {
-			v.nodesWith.remove(id, n.id)
+			nested.Delete(v.nodesWith, id, n.id)
 			v.touchedIDs[id] = true
 		}
 	}

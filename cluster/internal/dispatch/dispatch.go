@@ -30,6 +30,7 @@ import (
 	"satld/internal/store/storepeek"
 	"satld/internal/store/storewatch"
 	"satld/internal/util/loop"
+	"satld/internal/util/nested"
 )
 
 const (
@@ -95,13 +96,9 @@ var errStopped = status.Error(codes.Aborted, "dispatcher is stopped")
 func (t *term) route(changes <-chan events.Event) {
 	changed := map[string]taskChanges{} // in the current transaction, by node ID
 	note := func(nodeID, taskID string, resend bool) {
-		if nodeID == "" {
-			return
+		if nodeID != "" {
+			nested.Put(changed, nodeID, taskID, resend || changed[nodeID][taskID])
 		}
-		if changed[nodeID] == nil {
-			changed[nodeID] = taskChanges{}
-		}
-		changed[nodeID].add(taskID, resend)
 	}
 	for {
 		var e events.Event

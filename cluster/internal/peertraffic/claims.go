@@ -11,6 +11,7 @@ import (
 
 	"satld/cluster/allocator"
 	"satld/internal/store/records"
+	"satld/internal/util/nested"
 	"satld/network"
 )
 
@@ -55,9 +56,9 @@ func (c *claimView) setClaim(r *api.Resource, exists bool) {
 		return // the allocator logs it
 	}
 	if c.touch(claim.Addr); exists {
-		put(c.stored, claim.Addr, claim.NetworkID, claim.Claim)
+		nested.Put(c.stored, claim.Addr, claim.NetworkID, claim.Claim)
 	} else {
-		remove(c.stored, claim.Addr, claim.NetworkID)
+		nested.Delete(c.stored, claim.Addr, claim.NetworkID)
 	}
 }
 
@@ -76,7 +77,7 @@ func (c *claimView) setTask(id string, t *api.Task) {
 func (c *claimView) hold(holder string, byNetwork map[string]map[netip.Addr]network.Owner) {
 	for id, addrs := range byNetwork {
 		for a, owner := range addrs {
-			put(c.holders, place{id, a}, holder, owner)
+			nested.Put(c.holders, place{id, a}, holder, owner)
 			c.places[holder] = append(c.places[holder], place{id, a})
 			c.touch(a)
 		}
@@ -85,7 +86,7 @@ func (c *claimView) hold(holder string, byNetwork map[string]map[netip.Addr]netw
 
 func (c *claimView) release(holder string) {
 	for _, p := range c.places[holder] {
-		remove(c.holders, p, holder)
+		nested.Delete(c.holders, p, holder)
 		c.touch(p.addr)
 	}
 	delete(c.places, holder)
@@ -104,19 +105,4 @@ func (c *claimView) at(a netip.Addr, networks map[string]*api.Network) (claim *n
 		}
 	}
 	return claim
-}
-
-// put adds to a map of maps.
-func put[K comparable, V any](m map[K]map[string]V, k K, id string, value V) {
-	if m[k] == nil {
-		m[k] = make(map[string]V)
-	}
-	m[k][id] = value
-}
-
-// remove removes from a map of maps, and leaves no empty one.
-func remove[K comparable, V any](m map[K]map[string]V, k K, id string) {
-	if delete(m[k], id); len(m[k]) == 0 {
-		delete(m, k)
-	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"satld/cluster/peers"
 	"satld/internal/util/loop"
+	"satld/internal/util/nested"
 	"satld/traffic"
 )
 
@@ -112,10 +113,10 @@ func (h *held) take(self string, change peers.Items) {
 			h.keysChanged, h.claimsChanged = true, true
 		case peers.KindService:
 			for _, name := range namesOf(h.items[k.Kind][k].Service) {
-				remove(h.named, name, k.ID)
+				nested.Delete(h.named, name, k.ID)
 			}
 			for _, name := range namesOf(v.Service) {
-				put(h.named, name, k.ID, v.Service)
+				nested.Put(h.named, name, k.ID, v.Service)
 			}
 		default:
 			continue

@@ -17,6 +17,7 @@ import (
 	"satld/cluster/peers"
 	"satld/internal/model/datapath"
 	"satld/internal/util/loop"
+	"satld/internal/util/nested"
 	"satld/network/wireguard"
 )
 
@@ -298,7 +299,7 @@ func (c *PathChecker) publish(tasks map[path][]datapath.Target, kindOf func(stri
 			losses = make(peers.Losses)
 		}
 		for _, t := range slices.Concat(tasks[p], c.addressesOf(p, kindOf)) {
-			put(losses, p.node, t.NetworkID, s.Loss)
+			nested.Put(losses, p.node, t.NetworkID, s.Loss)
 		}
 		if f := (datapath.Fault{Kind: p.kind, Loss: s.Loss}); tasks[p] != nil {
 			faults[f] = append(faults[f], p.node)

@@ -15,6 +15,7 @@ import (
 	"satld/cluster/peers"
 	"satld/internal/host/atomicfile"
 	"satld/internal/util/loop"
+	"satld/internal/util/nested"
 )
 
 const (
@@ -72,9 +73,9 @@ func (t *Exchange) withVerdicts(page peers.Page) peers.Page {
 		switch id := e.Backend.TaskID; t.Observer.Verdict(id) {
 		case "":
 		case peers.Fails, peers.Ended:
-			put(states, e.NodeID, id, peers.Out)
+			nested.Put(states, e.NodeID, id, peers.Out)
 		default:
-			put(states, e.NodeID, id, peers.Serving)
+			nested.Put(states, e.NodeID, id, peers.Serving)
 		}
 	}
 	for i, p := range page.Nodes {

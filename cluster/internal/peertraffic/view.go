@@ -14,6 +14,7 @@ import (
 	"satld/cluster/peers"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
+	"satld/internal/util/nested"
 	"satld/network"
 	"satld/swarmspec"
 	"satld/traffic"
@@ -146,7 +147,7 @@ func (v *clusterView) setTask(id string, t *api.Task) {
 	}
 	if node, had := v.nodeOf[id]; had {
 		delete(v.nodeOf, id)
-		remove(v.tasks, node, id)
+		nested.Delete(v.tasks, node, id)
 		if !needed {
 			v.set(peers.KindEntry, id, peers.Value{})
 		}
@@ -159,7 +160,7 @@ func (v *clusterView) setTask(id string, t *api.Task) {
 		b = b.Withheld()
 	}
 	viewed := viewedTask{t, b}
-	put(v.tasks, t.NodeID, id, viewed)
+	nested.Put(v.tasks, t.NodeID, id, viewed)
 	v.nodeOf[id] = t.NodeID
 	v.setEntry(t.NodeID, id, viewed)
 }

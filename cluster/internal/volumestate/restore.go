@@ -19,6 +19,7 @@ import (
 	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
+	"satld/internal/util/nested"
 )
 
 // Offer is a mark on a copy of a volume that no task has written to. A new service continues the replica that it names.
@@ -111,10 +112,7 @@ func FindRestoration(tx store.ReadTx, spec *api.ServiceSpec) (Restoration, error
 			return Restoration{}, fault.Conflict("several nodes have a volume %s, which is the unnamed one at %s: "+
 				"remove the imported one with `satl volume rm --node NODE`, and import it under another name", o.volume, o.Target)
 		}
-		if r.unnamed[o.Replica] == nil {
-			r.unnamed[o.Replica] = replica.Volumes{}
-		}
-		r.unnamed[o.Replica][o.Target] = o.volume
+		nested.Put(r.unnamed, o.Replica, o.Target, o.volume)
 	}
 	r.taken = HasReplica(tx, latest.Replica)
 	if latest.Stack != composeTask(spec).Stack { // a rollback or a restore can bring the original back

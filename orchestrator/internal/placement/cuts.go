@@ -8,6 +8,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/datapath"
+	"satld/internal/util/nested"
 	"satld/swarmspec"
 )
 
@@ -22,12 +23,6 @@ func CutsOf(nodes []*api.Node) Cuts {
 			down[n.ID] = true
 		}
 	}
-	add := func(a, b string) {
-		if cuts[a] == nil {
-			cuts[a] = map[string]bool{}
-		}
-		cuts[a][b] = true
-	}
 	for _, n := range nodes {
 		if n == nil || down[n.ID] || swarmspec.EngineLabel(n, datapath.Label) == "" {
 			continue
@@ -36,8 +31,8 @@ func CutsOf(nodes []*api.Node) Cuts {
 		for _, p := range problems {
 			for _, other := range p.Nodes {
 				if !down[other] {
-					add(n.ID, other)
-					add(other, n.ID)
+					nested.Put(cuts, n.ID, other, true)
+					nested.Put(cuts, other, n.ID, true)
 				}
 			}
 		}
