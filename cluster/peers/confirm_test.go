@@ -141,7 +141,7 @@ func TestStages(t *testing.T) {
 // A task that the store drops stays known for as long as its node is stopping it.
 func TestKeepReported(t *testing.T) {
 	stopping := map[string]Report{"a": {Boot: "b", Seq: 1, Stages: map[string]traffic.Stage{"t": traffic.Draining}}}
-	entryOf := func(t Task) Entry { return Entry{NodeID: t.NodeID, Backend: t.Backend} }
+
 	dropped := func() (edit func(Items, map[string]Report) []Entry) {
 		var e Editor
 		directory := make(Items)
@@ -150,7 +150,7 @@ func TestKeepReported(t *testing.T) {
 			directory.Apply(change)
 			return directory.Page().Entries
 		}
-		edit(Page{Nodes: []Peer{{ID: "a"}}, Entries: []Entry{entryOf(task("a", "t", true))}}.Items(), stopping)
+		edit(Page{Nodes: []Peer{{ID: "a"}}, Entries: []Entry{task("a", "t", true)}}.Items(), stopping)
 		if kept := edit(Items{{KindEntry, "t"}: {}}, nil); len(kept) != 1 || kept[0].Backend.Serving || !kept[0].Backend.Process {
 			t.Errorf("while it stops: %+v", kept)
 		}
@@ -162,7 +162,7 @@ func TestKeepReported(t *testing.T) {
 	if left := dropped()(Page{Nodes: []Peer{{ID: "a", Down: true}}}.Items(), nil); len(left) != 0 {
 		t.Errorf("after its node is down: %+v", left)
 	}
-	if left := dropped()(Page{Entries: []Entry{entryOf(task("b", "u", true))}}.Items(), nil); len(left) != 1 || left[0].NodeID != "b" {
+	if left := dropped()(Page{Entries: []Entry{task("b", "u", true)}}.Items(), nil); len(left) != 1 || left[0].NodeID != "b" {
 		t.Errorf("after its address was given away: %+v", left)
 	}
 }
@@ -171,14 +171,14 @@ func TestKeepReported(t *testing.T) {
 // must not keep it out of traffic: its predecessor is about to be stopped.
 func TestStoreOvertakesReport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{peers: []Peer{{ID: "a", Addr: "a:1"}}, tasks: []Task{task("a", "t", false)}}
+		w := &world{peers: []Peer{{ID: "a", Addr: "a:1"}}, tasks: []Entry{task("a", "t", false)}}
 		o := w.observer(DefaultSettings())
 		answers := make(chan Report)
 		o.Ask = func(context.Context, Peer) (Report, error) { return <-answers, nil }
 		out := Report{Boot: "b", Seq: 1, Tasks: map[string]State{"t": Out}}
 		go o.Run(t.Context())
 		synctest.Wait()
-		w.set(func() { w.tasks = []Task{task("a", "t", true)} })
+		w.set(func() { w.tasks = []Entry{task("a", "t", true)} })
 		synctest.Wait()
 		begun := time.Now()
 		answers <- out

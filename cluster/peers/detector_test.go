@@ -324,7 +324,7 @@ func TestWatchingScales(t *testing.T) {
 // A suspected task gets traffic again as soon as it is the last one that serves.
 func TestSuspectIsLastResort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{peers: []Peer{{ID: "a"}}, tasks: []Task{task("a", "t", true)}}
+		w := &world{peers: []Peer{{ID: "a"}}, tasks: []Entry{task("a", "t", true)}}
 		o := w.observer(DefaultSettings())
 		o.Suspects = func() (map[string]bool, <-chan struct{}) { return map[string]bool{"a": true}, nil }
 		go o.Run(t.Context())
@@ -341,7 +341,7 @@ func TestSuspectIsLastResort(t *testing.T) {
 // Connections to a node that is down are reset while its machine is away, but not after it has returned without its daemon.
 func TestReturnedMachineIsNotLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{peers: []Peer{{ID: "a", Addr: "a:1"}}, tasks: []Task{task("a", "t", true)}, err: context.DeadlineExceeded}
+		w := &world{peers: []Peer{{ID: "a", Addr: "a:1"}}, tasks: []Entry{task("a", "t", true)}, err: context.DeadlineExceeded}
 		o := w.observer(DefaultSettings())
 		w.putOwn(t, true)
 		away, lost := true, func() bool { return w.backend("t").Lost }

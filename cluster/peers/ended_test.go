@@ -14,7 +14,7 @@ import (
 
 // twoNodes returns an observer of the nodes a and b, each with a task of that name. A poll takes a second.
 func twoNodes(lostTaskOfA *atomic.Bool) (*world, *Observer) {
-	w := &world{peers: []Peer{{ID: "a", Addr: "a"}, {ID: "b", Addr: "b"}}, tasks: []Task{task("a", "a", true), task("b", "b", true)}}
+	w := &world{peers: []Peer{{ID: "a", Addr: "a"}, {ID: "b", Addr: "b"}}, tasks: []Entry{task("a", "a", true), task("b", "b", true)}}
 	o := w.observer(DefaultSettings())
 	o.Ask = func(ctx context.Context, p Peer) (Report, error) {
 		if loop.Sleep(ctx, time.Second); p.ID == "a" && lostTaskOfA.Load() {

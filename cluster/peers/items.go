@@ -96,7 +96,7 @@ func (s Items) Replacing(earlier Items) Items {
 type Entry struct {
 	NodeID string // the node that it is on
 	Host   string // that node's address, without a port
-	// Backend is the one of Task. For a node itself, it has only an ID and
+	// Backend serves if the task is RUNNING and should remain so. For a node itself, it has only an ID and
 	// addresses. Its JSON name is part of the protocol between nodes.
 	Backend traffic.Backend `json:"Member"`
 	FreeBSD bool            `json:",omitempty"` // only in the entry of a node itself

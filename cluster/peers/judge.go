@@ -41,12 +41,6 @@ type Peer struct {
 	Containers []traffic.Backend
 }
 
-// Task is a task on another node, according to the store.
-type Task struct {
-	NodeID  string
-	Backend traffic.Backend // Serving if the task is RUNNING and should remain so
-}
-
 // Observation is what this node knows about a peer. The zero value is that of a
 // peer that was never polled. It is a value: methods return a changed copy.
 type Observation struct {
@@ -120,9 +114,7 @@ func (o Observation) started(taskID string) Observation {
 	if o.report.Tasks[taskID].started() {
 		return o
 	}
-	overtaken := map[string]bool{taskID: true}
-	maps.Copy(overtaken, o.overtaken)
-	o.overtaken, o.asked = overtaken, time.Time{}
+	o.overtaken, o.asked = withEntry(maps.Clone(o.overtaken), taskID, true), time.Time{}
 	return o
 }
 
@@ -136,9 +128,7 @@ func (o Observation) answered(r Report) Observation {
 
 // withEnded returns the observation with one more task that has ended.
 func (o Observation) withEnded(taskID string) Observation {
-	ended := map[string]bool{taskID: true}
-	maps.Copy(ended, o.ended)
-	o.ended = ended
+	o.ended = withEntry(maps.Clone(o.ended), taskID, true)
 	return o
 }
 
@@ -186,7 +176,7 @@ func daemonOf(s Settings, p Peer, o Observation) condition.Daemon {
 }
 
 // judge returns a task's backend with all that this node knows about it.
-func judge(s Settings, o Observation, t Task, reach condition.Reach) (traffic.Backend, Verdict) {
+func judge(s Settings, o Observation, t Entry, reach condition.Reach) (traffic.Backend, Verdict) {
 	standing, verdict := lastKnown(s, o, t)
 	standing.Reach = reach
 	b := t.Backend.With(standing)
@@ -208,7 +198,7 @@ func judge(s Settings, o Observation, t Task, reach condition.Reach) (traffic.Ba
 //
 // The store says whether a task should serve and whether a canary is promoted, and its node whether it is healthy.
 // So the view that ends an old task's traffic always has its successor in traffic.
-func lastKnown(s Settings, o Observation, t Task) (condition.Standing, Verdict) {
+func lastKnown(s Settings, o Observation, t Entry) (condition.Standing, Verdict) {
 	id := t.Backend.TaskID
 	if o.ended[id] {
 		return endedTask, Ended

@@ -12,7 +12,7 @@ import (
 type Losses map[string]map[string]datapath.Loss
 
 // of returns the worst loss in a task's networks.
-func (l Losses) of(t Task) (worst datapath.Loss) {
+func (l Losses) of(t Entry) (worst datapath.Loss) {
 	if networks := l[t.NodeID]; networks != nil {
 		for _, e := range t.Backend.Endpoints {
 			worst = max(worst, networks[e.NetworkID])

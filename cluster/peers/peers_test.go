@@ -20,15 +20,15 @@ import (
 
 var quiet = slog.New(slog.DiscardHandler)
 
-func task(node, id string, running bool) Task {
-	return Task{node, traffic.Backend{
+func task(node, id string, running bool) Entry {
+	return Entry{NodeID: node, Backend: traffic.Backend{
 		ContainerID: id, TaskID: id, ServiceID: "web", Serving: running, Process: running, FailOpen: true,
 		Endpoints: []traffic.Endpoint{{NetworkID: "n", Addr: netip.MustParseAddr("10.89.0.9")}},
 	}}
 }
 
 // beside returns a task on another node as a table shows it, while a task of this node serves.
-func beside(t *testing.T, s Settings, p Peer, o Observation, other Task) (traffic.Backend, Verdict) {
+func beside(t *testing.T, s Settings, p Peer, o Observation, other Entry) (traffic.Backend, Verdict) {
 	t.Helper()
 	v := &verdicts{settings: s}
 	judged, verdict := v.judgeTask(&observed{peer: &p, seen: o}, other)
@@ -180,7 +180,7 @@ type world struct {
 
 	mu      sync.Mutex
 	peers   []Peer
-	tasks   []Task
+	tasks   []Entry
 	changed chan struct{}
 	answer  Report
 	err     error
@@ -218,7 +218,7 @@ func (w *world) observer(s Settings) *Observer {
 }
 
 // itemsOf returns a directory of nodes and tasks.
-func itemsOf(peers []Peer, tasks []Task) Items {
+func itemsOf(peers []Peer, tasks []Entry) Items {
 	items := make(Items)
 	for _, p := range peers {
 		items[Key{KindNode, p.ID}] = Value{Node: &p}
@@ -254,7 +254,7 @@ func TestObserver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		w := &world{peers: []Peer{{ID: "a", Addr: "a:1"}}, tasks: []Task{task("a", "t", true)}}
+		w := &world{peers: []Peer{{ID: "a", Addr: "a:1"}}, tasks: []Entry{task("a", "t", true)}}
 		w.answer = Report{Boot: "b", Seq: 1, Tasks: map[string]State{"t": Serving}}
 		o := w.observer(DefaultSettings())
 		go o.Run(ctx)
@@ -350,7 +350,7 @@ func TestGatingOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		w := &world{peers: []Peer{{ID: "a", Addr: "a:1"}}, tasks: []Task{task("a", "t", true)}}
+		w := &world{peers: []Peer{{ID: "a", Addr: "a:1"}}, tasks: []Entry{task("a", "t", true)}}
 		o := w.observer(Settings{Interval: time.Second})
 		go o.Run(ctx)
 		time.Sleep(time.Minute)

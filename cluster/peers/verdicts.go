@@ -50,7 +50,7 @@ type observed struct {
 
 // observedTask is a task on another node.
 type observedTask struct {
-	Task
+	Entry
 	ran     bool            // it has served according to the store
 	judged  traffic.Backend // the last one in an Update
 	verdict Verdict
@@ -183,7 +183,7 @@ func (v *verdicts) setTask(id string, e *Entry) {
 		delete(v.final, id)
 		return
 	}
-	t, n := &observedTask{Task: Task{e.NodeID, e.Backend}, ran: ran}, v.touch(e.NodeID)
+	t, n := &observedTask{Entry: *e, ran: ran}, v.touch(e.NodeID)
 	if n.tasks == nil {
 		n.tasks = make(map[string]*observedTask)
 	}
@@ -267,7 +267,7 @@ func (v *verdicts) setContainers(n *observed) {
 // judgeTasks judges the tasks of a node, and adds the verdicts that have changed to a map.
 func (v *verdicts) judgeTasks(n *observed, changed map[string]Verdict) {
 	for id, t := range n.tasks {
-		b, verdict := v.judgeTask(n, t.Task)
+		b, verdict := v.judgeTask(n, t.Entry)
 		first := t.verdict == ""
 		same := b.Standing() == t.judged.Standing() && slices.Equal(b.Listens, t.judged.Listens)
 		if first || !same {
@@ -279,7 +279,7 @@ func (v *verdicts) judgeTasks(n *observed, changed map[string]Verdict) {
 	}
 }
 
-func (v *verdicts) judgeTask(n *observed, t Task) (traffic.Backend, Verdict) {
+func (v *verdicts) judgeTask(n *observed, t Entry) (traffic.Backend, Verdict) {
 	reach := condition.Reach{Daemon: condition.DaemonDown, Machine: v.machine(n), Path: v.losses.of(t)}
 	if n.peer == nil {
 		// Its node has left the cluster, so it is no last resort either.

@@ -115,7 +115,7 @@ func judgeAll(v *verdicts, directory Items) (map[string]traffic.Backend, map[str
 		}
 	}
 	for _, e := range page.Entries {
-		table[e.Backend.ContainerID], verdicts[e.Backend.TaskID] = v.judgeTask(v.nodes[e.NodeID], Task{e.NodeID, e.Backend})
+		table[e.Backend.ContainerID], verdicts[e.Backend.TaskID] = v.judgeTask(v.nodes[e.NodeID], Entry{NodeID: e.NodeID, Backend: e.Backend})
 	}
 	return table, verdicts
 }

@@ -25,8 +25,8 @@ func TestWorkerAsks(t *testing.T) {
 		manager := &Directory{Boot: "m"}
 		page := func(said Report, down bool) {
 			nodes := []Peer{{ID: "a", Addr: "a:1", Down: down, Forwarded: said}, {ID: "here", Addr: "h:1"}, {ID: "idle", Addr: "i:1"}}
-			addresses := Task{NodeID: "a"} // a node's own
-			manager.Update(itemsOf(nodes, []Task{addresses, task("a", "t", true), task("here", "own", true)}))
+			addresses := Entry{NodeID: "a"} // a node's own
+			manager.Update(itemsOf(nodes, []Entry{addresses, task("a", "t", true), task("here", "own", true)}))
 			synctest.Wait()
 		}
 		w := &world{answer: report(1, Serving)}

@@ -65,10 +65,9 @@ func (t *Exchange) reachablePeers() (ids []string) {
 
 // sendToPeer implements peers.Reporter.SendPeer, with the call that workers accept too.
 func (t *Exchange) sendToPeer(ctx context.Context, nodeID string, r peers.Report) error {
-	page, _ := t.Applied.Get()
-	i := slices.IndexFunc(page.Nodes, func(p peers.Peer) bool { return p.ID == nodeID })
-	if i < 0 {
+	p := t.peer(nodeID)
+	if p.ID == "" {
 		return fmt.Errorf("node %s has left the cluster", nodeID)
 	}
-	return t.Conns.CallNode(ctx, nodeID, page.Nodes[i].Addr, rpc.CallConfirm, r, new(peers.Receipt))
+	return t.Conns.CallNode(ctx, nodeID, p.Addr, rpc.CallConfirm, r, new(peers.Receipt))
 }
