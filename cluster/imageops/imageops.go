@@ -101,7 +101,7 @@ func (o *Remover) removeNamed(ctx context.Context, img image.Image, name string,
 }
 
 // Prune removes the images that match and that no container or service needs.
-func (o *Remover) Prune(ctx context.Context, match func(image.Image) bool) (report imagetypes.PruneReport, err error) {
+func (o *Remover) Prune(ctx context.Context, match func(image.Image) bool) (report imagetypes.PruneReport) {
 	prunable := o.prunable(ctx)
 	before := o.Images.LayersSize()
 	inUse := Uses(o.Containers.List())
@@ -125,7 +125,7 @@ func (o *Remover) Prune(ctx context.Context, match func(image.Image) bool) (repo
 	}
 	o.Events.Publish(dockerevents.Message{Type: dockerevents.ImageEventType, Action: dockerevents.ActionPrune,
 		Actor: dockerevents.Actor{Attributes: map[string]string{"reclaimed": fmt.Sprint(report.SpaceReclaimed)}}})
-	return report, nil
+	return report
 }
 
 // removeWhole removes an image name by name, which needs no force. keep is that of removeWithParents.

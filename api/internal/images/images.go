@@ -213,11 +213,11 @@ func (h *Handler) prune(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	report, err := h.Remover.Prune(r.Context(), func(img image.Image) bool {
+	report := h.Remover.Prune(r.Context(), func(img image.Image) bool {
 		return (!dangling || len(img.RepoTags) == 0) && (until.IsZero() || !img.Created.After(until)) &&
 			httpx.MatchesPrune(args, img.Config.Config.Labels)
 	})
-	return httpx.Result(w, &report, err)
+	return httpx.WriteJSON(w, http.StatusOK, &report)
 }
 
 // platformParam is a query parameter that chooses platforms, with the version of the API that added it.

@@ -59,20 +59,19 @@ func (k *Keeper) pass() error {
 	if !wanted.known {
 		return nil
 	}
-	changed := false
 	if wanted.Usable() {
 		if wanted.KEK != nil && k.ID.File.UnlockKey() == nil {
 			if err := k.markExposed(); err != nil {
 				return fmt.Errorf("record that this node's key must be replaced: %w", err)
 			}
 		}
-		var err error
-		if changed, err = k.ID.File.setUnlockKey(wanted.KEKData); err != nil {
+		changed, err := k.ID.File.setUnlockKey(wanted.KEKData)
+		if err != nil {
 			return err
 		}
-	}
-	if changed {
-		k.Log.Info("unlock key changed", "autolock", wanted.KEK != nil)
+		if changed {
+			k.Log.Info("unlock key changed", "autolock", wanted.KEK != nil)
+		}
 	}
 	if len(k.ID.File.StoreKeys()) == 1 {
 		return nil

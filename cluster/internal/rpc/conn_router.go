@@ -167,21 +167,11 @@ type routedCreds struct {
 	credentials.TransportCredentials
 }
 
-var errNotRouted = errors.New("the connection did not pass through the router")
-
 // ServerHandshake implements credentials.TransportCredentials.
 func (routedCreds) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	routed, ok := c.(*routedConn)
 	if !ok {
-		return nil, nil, errNotRouted
+		return nil, nil, errors.New("the connection did not pass through the router")
 	}
 	return routed, routed.info, nil
 }
-
-// ClientHandshake implements credentials.TransportCredentials.
-func (routedCreds) ClientHandshake(context.Context, string, net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return nil, nil, errNotRouted
-}
-
-// Clone implements credentials.TransportCredentials.
-func (c routedCreds) Clone() credentials.TransportCredentials { return c }

@@ -3,6 +3,7 @@
 package volumestate
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -127,11 +128,9 @@ func HasUnnamed(tx store.ReadTx, id replica.ID) bool {
 }
 
 // unnamedOf returns the choice of a replica, which is empty before its first claim.
-func unnamedOf(tx store.ReadTx, id replica.ID) (u Unnamed, err error) {
-	u.Replica = id
-	if r := store.GetResource(tx, id.Record()); r != nil {
-		err = records.Decode(r, &u)
-	}
+func unnamedOf(tx store.ReadTx, id replica.ID) (Unnamed, error) {
+	u, err := records.Get[Unnamed](tx, id.Record())
+	u.Replica = cmp.Or(u.Replica, id)
 	return u, err
 }
 
