@@ -43,8 +43,8 @@ func swarmKitControl(s *store.MemoryStore, sec *ca.SecurityConfig) api.ControlSe
 }
 
 func newControl(q *rpc.Quorum, sec *ca.SecurityConfig, log *slog.Logger) *control {
-	l := limited{swarmKitControl(q.MemoryStore(), sec), q.MemoryStore(), newTurns()}
-	return &control{ControlServer: l, limited: l, store: q.MemoryStore(), quorum: q, log: log}
+	l := limited{swarmKitControl(q.Raft.Store(), sec), q.Raft.Store(), newTurns()}
+	return &control{ControlServer: l, limited: l, store: q.Raft.Store(), quorum: q, log: log}
 }
 
 // GetNode adds the manager's status to SwarmKit's answer.

@@ -18,16 +18,6 @@ import (
 	"satld/orchestrator"
 )
 
-// deployStack answers rpc.CallDeployStack.
-func (c *control) deployStack(ctx context.Context, _ string, step stacks.Step) (stacks.Result, error) {
-	result, removed, err := c.limited.deployStack(ctx, step)
-	if err != nil {
-		return stacks.Result{}, err
-	}
-	c.cleanUp(removed...)
-	return result, nil
-}
-
 // cleanUp deletes what removed services have left. If that fails, the next removal of any service makes up for it.
 func (c *control) cleanUp(serviceIDs ...string) {
 	if len(serviceIDs) == 0 {
@@ -42,22 +32,21 @@ func (c *control) cleanUp(serviceIDs ...string) {
 	}
 }
 
-// deployStack writes all services of a step, or none. It also returns the IDs of those that it has removed.
-func (l limited) deployStack(ctx context.Context, step stacks.Step) (result stacks.Result, removed []string, err error) {
+// deployStack answers rpc.CallDeployStack. It writes all services of a step, or none.
+func (c *control) deployStack(ctx context.Context, _ string, step stacks.Step) (result stacks.Result, err error) {
 	w := stackWriter{Step: step}
 	for _, encoded := range step.Specs {
 		spec := new(api.ServiceSpec)
 		if err := spec.Unmarshal(encoded); err != nil {
-			return result, nil, fault.Invalid("decode a service of stack %s: %v", step.Stack, err)
+			return result, fault.Invalid("decode a service of stack %s: %v", step.Stack, err)
 		}
 		w.specs, w.names = append(w.specs, spec), append(w.names, spec.Annotations.Name)
 	}
-	release, err := l.turns.alone(ctx)
+	release, err := c.limited.turns.alone(ctx)
 	if err != nil {
-		return result, nil, err
+		return result, err
 	}
-	defer release()
-	err = l.store.Update(func(tx store.Tx) error {
+	err = c.store.Update(func(tx store.Tx) error {
 		w.tx, w.now = tx, time.Now()
 		stack := stacks.Read(tx, orchestrator.Revisions, step.Stack, w.now)
 		if err := stack.Admit(step); err != nil {
@@ -72,7 +61,12 @@ func (l limited) deployStack(ctx context.Context, step stacks.Step) (result stac
 		result = stack.Follow(step, w.names)
 		return stack.Save(tx)
 	})
-	return result, w.removed, err
+	release()
+	if err != nil {
+		return stacks.Result{}, err
+	}
+	c.cleanUp(w.removed...)
+	return result, nil
 }
 
 // deleteFromStack deletes a service, and keeps its spec for a rollback: one that was never updated has no stored revision.

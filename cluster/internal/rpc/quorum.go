@@ -11,7 +11,6 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/raftselector"
-	"github.com/moby/swarmkit/v2/manager/state/store"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -37,9 +36,6 @@ var _ raftselector.ConnProvider = (*Quorum)(nil)
 func NewQuorum(r *raft.Proposer, self string, conns *Conns) *Quorum {
 	return &Quorum{Raft: r, self: self, conns: conns}
 }
-
-// MemoryStore returns the replicated store.
-func (q *Quorum) MemoryStore() *store.MemoryStore { return q.Raft.Store() }
 
 // Status returns a node's status as a manager, or nil if it is not a manager.
 func (q *Quorum) Status(nodeID string) *api.ManagerStatus {
