@@ -11,20 +11,12 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
-	"satld/internal/model/dockerlabel"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
 	"satld/orchestrator/internal/view"
 	"satld/orchestrator/task"
-	"satld/swarmspec"
 )
-
-// InStack returns the full name of a service that another one with these labels refers to.
-// exists reports whether there is a service of that name.
-func InStack(labels map[string]string, name string, exists func(string) bool) string {
-	return swarmspec.InStack(labels[dockerlabel.Stack], name, exists)
-}
 
 // FailedFirstJob returns the failed task of a job that keeps the first tasks of a service from starting, or nil.
 func FailedFirstJob(tx store.ReadTx, service *api.Service) *api.Task {

@@ -21,7 +21,7 @@ import (
 	"satld/internal/model/portaddr"
 	"satld/internal/model/remedy"
 	"satld/internal/util/fault"
-	"satld/orchestrator"
+	"satld/swarmspec"
 )
 
 // keyError is an error about one key of a service in a Compose file.
@@ -208,7 +208,7 @@ func admitStartOrder(spec *swarm.ServiceSpec, others map[string]map[string]strin
 	cycle := findCycle(spec.Name, func(name string) (names []string) {
 		labels, _ := labelsOf(name)
 		for _, next := range depends.After(labels) {
-			names = append(names, orchestrator.InStack(labels, next, exists))
+			names = append(names, swarmspec.InStack(labels[dockerlabel.Stack], next, exists))
 		}
 		return names
 	})

@@ -17,7 +17,6 @@ import (
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
-	"satld/orchestrator"
 	"satld/swarmspec"
 )
 
@@ -33,7 +32,8 @@ func (in Input) awaitedJobs(tx store.ReadTx) map[string]*Input {
 	}
 	jobs := map[string]*Input{}
 	for _, name := range swarmspec.ServiceList(awaited...) {
-		job := storepeek.ServiceNamed(tx, orchestrator.InStack(labels, name, func(n string) bool { return storepeek.ServiceNamed(tx, n) != nil }))
+		full, _ := fullName(tx, labels, name)
+		job := storepeek.ServiceNamed(tx, full)
 		if job != nil && job.JobStatus != nil {
 			view := objects.ServiceView{Service: job, Tasks: storepeek.TasksOf(tx, job.ID), Nodes: in.Nodes}
 			jobs[name] = &Input{ServiceView: view, Now: in.Now, Silent: in.Silent}

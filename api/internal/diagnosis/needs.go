@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/depends"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator"
 	"satld/swarmspec"
@@ -30,7 +31,7 @@ func needs(tx store.ReadTx, s *api.Service) []string {
 
 // fullName returns the name of the service that the labels of another mean, and whether it exists.
 func fullName(tx store.ReadTx, labels map[string]string, name string) (string, bool) {
-	name = orchestrator.InStack(labels, name, func(n string) bool { return storepeek.ServiceNamed(tx, n) != nil })
+	name = swarmspec.InStack(labels[dockerlabel.Stack], name, func(n string) bool { return storepeek.ServiceNamed(tx, n) != nil })
 	if s := storepeek.ServiceNamed(tx, name); s != nil {
 		return s.Spec.Annotations.Name, true // a label may spell it in another case
 	}
