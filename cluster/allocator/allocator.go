@@ -176,6 +176,13 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 		mayKeep := mayBeTied(t) || v.claimants[s.ID].KeepsAddresses // most tasks need no description
 		return mayKeep && keepsAddresses(&s.Spec, traits.OfService(&s.Spec, placer.dirs.labelled(t)), v.claimants[s.ID])
 	}
+	hold := func(t *api.Task, why string) {
+		if t.Status.Err != why {
+			t = t.Copy()
+			t.Status.Err = why
+			plan.tasks = append(plan.tasks, t)
+		}
+	}
 	for _, t := range v.tasks {
 		if t.Status.State != api.TaskStateNew {
 			if bound := placer.boundLate(t); bound != t && !inherits(bound) { // or else it has the wrong addresses
@@ -201,11 +208,7 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 			continue // its service is gone; the orchestrator removes it
 		}
 		if reason, blocked := ports.blocked[t.ServiceID]; blocked && !keepsEndpoint(t, s) {
-			if t.Status.Err != reason {
-				t = t.Copy()
-				t.Status.Err = reason
-				plan.tasks = append(plan.tasks, t)
-			}
+			hold(t, reason)
 			continue
 		}
 		t = placer.withUnnamed(t)
@@ -236,10 +239,7 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 			t.Networks = attachments(t, s, networks)
 		}
 		if wait := placer.takeFixed(t, cmp.Or(t.NodeID, at.nodeID), overlays.pools); wait != "" {
-			if t.Status.Err != wait {
-				t.Status.Err = wait
-				plan.tasks = append(plan.tasks, t)
-			}
+			hold(t, wait)
 			continue
 		}
 		if inherits(t) {
@@ -250,10 +250,7 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 			inheritAddresses(t, nodeID, overlays.pools)
 		}
 		if full := takeAddresses(t, overlays.pools); full != "" {
-			if why := reason.NoAddressLeft.String() + full; t.Status.Err != why {
-				t.Status.Err = why
-				plan.tasks = append(plan.tasks, t)
-			}
+			hold(t, reason.NoAddressLeft.String()+full)
 			continue
 		}
 		if at.nodeID != "" && t.NodeID == "" {
