@@ -114,26 +114,21 @@ func (a *addressPool) allocate(serviceID string) (netip.Prefix, bool) {
 	if !a.picksFrom.IsValid() {
 		return netip.Prefix{}, false
 	}
-	first := a.picksFrom.Addr()
+	first := a.picksFrom.Masked().Addr()
 	start := first
 	if a.picksFrom.Contains(a.last.Next()) {
 		start = a.last.Next()
 	}
 	for _, reuseRecent := range []bool{false, true} {
-		for addr, wrapped := start, false; ; {
-			if !a.picksFrom.Contains(addr) {
-				if wrapped {
-					break
-				}
-				addr, wrapped = first, true
-				continue
-			}
+		for addr := start; ; {
 			if _, claimed := a.claims[addr]; !claimed && a.free(addr) && !a.reserved[addr] && (reuseRecent || !a.recent[addr]) {
 				a.used[addr], a.last = true, addr
 				return netip.PrefixFrom(addr, a.subnet.Bits()), true
 			}
-			addr = addr.Next()
-			if wrapped && addr == start {
+			if addr = addr.Next(); !a.picksFrom.Contains(addr) {
+				addr = first
+			}
+			if addr == start {
 				break
 			}
 		}
