@@ -230,12 +230,9 @@ func (v *clusterView) setResource(r *api.Resource, exists bool) {
 	v.keysChanged = v.keysChanged || keys.IsPublic(r.Kind)
 }
 
-// readKeys reads the keys of all nodes if they may have changed. They depend on no task, so tx may be
+// readKeys reads the keys of all nodes. They depend on no task, so tx may be
 // ahead of the view.
 func (v *clusterView) readKeys(tx store.ReadTx) {
-	if !v.keysChanged {
-		return
-	}
 	v.keysChanged = false
 	c := keys.ReadPublic(tx, storepeek.Nodes(tx))
 	v.set(peers.KindCluster, "", peers.Value{Cluster: &peers.Cluster{Ring: c.Ring, Claims: true}})
