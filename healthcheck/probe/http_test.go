@@ -25,11 +25,7 @@ import (
 	"satld/test/testutil"
 )
 
-var (
-	_   Gated = (*HTTP)(nil)
-	_   Probe = (*TCP)(nil)
-	own       = netip.MustParseAddr("127.0.0.1")
-)
+var own = netip.MustParseAddr("127.0.0.1")
 
 // patience is a timeout that only a hang exceeds, also on a slow machine.
 const patience = 20 * time.Second
