@@ -146,7 +146,7 @@ func (d *shutdown) member(r Record) stop.Member {
 			m.Needs = append(m.Needs, "container "+needed.id)
 		}
 	}
-	for _, name := range slices.Concat(r.Required(), swarmspec.ServiceList(r.After)) {
+	for _, name := range slices.Concat(r.Required(), depends.List(r.After)) {
 		m.Needs = append(m.Needs, "service "+strings.ToLower(swarmspec.InStack(r.Stack, name, s.backends.traffic.HasService)))
 	}
 	for _, dependency := range depends.Parse(labels[depends.LabelCompose]) {

@@ -3,25 +3,11 @@
 package swarmspec
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
+	"satld/internal/model/depends"
 )
-
-// ServiceList returns the names in lists of services that are separated by commas, without duplicates.
-func ServiceList(lists ...string) (names []string) {
-	for _, list := range lists {
-		for name := range strings.SplitSeq(list, ",") {
-			if name = strings.TrimSpace(name); name != "" && !slices.Contains(names, name) {
-				names = append(names, name)
-			}
-		}
-	}
-	return names
-}
 
 // InStack returns the full name of a service that one of a stack refers to. stack may be "". exists
 // reports whether there is a service of that name.
@@ -35,7 +21,7 @@ func InStack(stack, name string, exists func(string) bool) string {
 // Required returns the services that a service requires by its own labels and those of its containers,
 // before InStack.
 func Required(service, container map[string]string) []string {
-	return ServiceList(service[healthcheck.LabelRequires], container[healthcheck.LabelRequires])
+	return depends.List(service[healthcheck.LabelRequires], container[healthcheck.LabelRequires])
 }
 
 // RequiredBy returns the services that a task requires, before InStack.

@@ -17,7 +17,6 @@ import (
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
-	"satld/swarmspec"
 )
 
 // awaitedJobs reads the jobs that the service's update or its first tasks wait for.
@@ -31,7 +30,7 @@ func (in Input) awaitedJobs(tx store.ReadTx) map[string]*Input {
 		awaited = append(awaited, taskstate.Of(t).Awaits...)
 	}
 	jobs := map[string]*Input{}
-	for _, name := range swarmspec.ServiceList(awaited...) {
+	for _, name := range depends.List(awaited...) {
 		full, _ := fullName(tx, labels, name)
 		job := storepeek.ServiceNamed(tx, full)
 		if job != nil && job.JobStatus != nil {

@@ -6,8 +6,8 @@ import (
 	"satld/healthcheck"
 	"satld/healthcheck/taskhealth"
 	"satld/image"
+	"satld/internal/model/depends"
 	"satld/internal/model/guess"
-	"satld/swarmspec"
 )
 
 // Probing returns how the container is probed: its healthcheck and labels, completed by defaults.
@@ -78,7 +78,7 @@ func (r Record) Required() []string {
 	if r.TaskID == "" || r.Config == nil {
 		return nil
 	}
-	return swarmspec.ServiceList(r.Requires, r.Config.Labels[healthcheck.LabelRequires])
+	return depends.List(r.Requires, r.Config.Labels[healthcheck.LabelRequires])
 }
 
 // InitVerdicts sets the verdicts of a run that begins, or that an earlier release has recorded without them.

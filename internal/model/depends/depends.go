@@ -55,7 +55,7 @@ type Dependency struct {
 
 // Parse returns the dependencies in a value of LabelCompose.
 func Parse(value string) (all []Dependency) {
-	for _, item := range items(value) {
+	for _, item := range List(value) {
 		name, rest, _ := strings.Cut(item, ":")
 		if name == Itself {
 			continue
@@ -81,7 +81,7 @@ func Of(labels map[string]string) []Dependency {
 }
 
 // After returns the names in LabelAfter.
-func After(labels map[string]string) []string { return items(labels[LabelAfter]) }
+func After(labels map[string]string) []string { return List(labels[LabelAfter]) }
 
 // Names returns the names of all dependencies.
 func Names(labels map[string]string) (names []string) {
@@ -91,11 +91,13 @@ func Names(labels map[string]string) (names []string) {
 	return names
 }
 
-// items returns each item of a list once.
-func items(list string) (all []string) {
-	for item := range strings.SplitSeq(list, ",") {
-		if item = strings.TrimSpace(item); item != "" && !slices.Contains(all, item) {
-			all = append(all, item)
+// List returns the items of lists that are separated by commas, without duplicates.
+func List(lists ...string) (all []string) {
+	for _, list := range lists {
+		for item := range strings.SplitSeq(list, ",") {
+			if item = strings.TrimSpace(item); item != "" && !slices.Contains(all, item) {
+				all = append(all, item)
+			}
 		}
 	}
 	return all

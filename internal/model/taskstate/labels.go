@@ -7,6 +7,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/depends"
 	"satld/internal/model/facts"
 	"satld/internal/model/liveness"
 	"satld/internal/model/restart"
@@ -208,7 +209,7 @@ func (s *State) decode(key, value string) {
 		s.Job.TimedOut = value != ""
 
 	case LabelAwaits:
-		s.Awaits = parseNames(value)
+		s.Awaits = depends.List(value)
 	case liveness.LabelAbsent:
 		s.Absent = value != ""
 	}

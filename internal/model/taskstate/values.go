@@ -102,17 +102,6 @@ func parseLimits(text string) *Limits {
 	return &l
 }
 
-// parseNames parses "db, cache".
-func parseNames(text string) (names []string) {
-	for field := range strings.SplitSeq(text, ",") {
-		name := strings.TrimSpace(field)
-		if name != "" {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
 // FormatPlatforms returns a list such as "linux/amd64 linux/arm64".
 func FormatPlatforms(all []*api.Platform) string {
 	var names []string
