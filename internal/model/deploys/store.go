@@ -44,40 +44,28 @@ func Get(tx store.ReadTx, stack, id string) (*Deploy, error) {
 }
 
 // Running returns the running deploys of a stack, or for "" of all stacks. If one cannot be read, it returns the others and an error.
-func Running(tx store.ReadTx, stack string) (all []*Deploy, err error) {
+func Running(tx store.ReadTx, stack string) ([]*Deploy, error) {
 	prefix := runningPrefix
 	if stack != "" {
 		prefix += stackKey(stack)
 	}
-	for _, r := range slices.SortedFunc(storepeek.EachResource(tx, prefix), records.OldestFirst) {
-		d := new(Deploy)
-		if decodeErr := records.Decode(r, d); decodeErr != nil {
-			err = errors.Join(err, decodeErr)
-		} else {
-			all = append(all, d)
-		}
-	}
-	return all, err
+	return records.DecodeAll[*Deploy](slices.SortedFunc(storepeek.EachResource(tx, prefix), records.OldestFirst))
 }
 
 // Origin returns the Node of a stack's latest deploy that has one, and the specs of its running deploys. If one cannot
 // be read, it returns what the others say, and an error.
 func Origin(tx store.ReadTx, stack string) (nodeID string, coming []*api.ServiceSpec, err error) {
+	ended := slices.Collect(storepeek.EachResource(tx, endedPrefix+stackKey(stack)))
+	running := slices.Collect(storepeek.EachResource(tx, runningPrefix+stackKey(stack)))
+	all, err := records.DecodeAll[Deploy](slices.Concat(ended, running))
 	var latest time.Time
-	for _, prefix := range []string{endedPrefix, runningPrefix} {
-		for r := range storepeek.EachResource(tx, prefix+stackKey(stack)) {
-			d := new(Deploy)
-			if decodeErr := records.Decode(r, d); decodeErr != nil {
-				err = errors.Join(err, decodeErr)
-				continue
-			}
-			if d.Node != "" && !d.Created.Before(latest) {
-				nodeID, latest = d.Node, d.Created
-			}
-			for _, it := range d.Items {
-				if it.Spec.ServiceSpec != nil {
-					coming = append(coming, it.Spec.ServiceSpec)
-				}
+	for _, d := range all {
+		if d.Node != "" && !d.Created.Before(latest) {
+			nodeID, latest = d.Node, d.Created
+		}
+		for _, it := range d.Items {
+			if it.Spec.ServiceSpec != nil {
+				coming = append(coming, it.Spec.ServiceSpec)
 			}
 		}
 	}

@@ -70,10 +70,16 @@ func RegisterKind(tx store.Tx, kind, description string) error {
 
 // All returns the payloads of all resources of a kind, oldest first. If one cannot be
 // decoded, it returns the others and an error.
-func All[T any](tx store.ReadTx, kind string) (all []T, err error) {
+func All[T any](tx store.ReadTx, kind string) ([]T, error) {
 	found, err := store.FindResources(tx, store.ByKind(kind))
 	slices.SortFunc(found, OldestFirst)
-	for _, r := range found {
+	all, decodeErr := DecodeAll[T](found)
+	return all, errors.Join(err, decodeErr)
+}
+
+// DecodeAll decodes the payloads of resources. If one cannot be decoded, it returns the others and an error.
+func DecodeAll[T any](resources []*api.Resource) (all []T, err error) {
+	for _, r := range resources {
 		var value T
 		if decodeErr := Decode(r, &value); decodeErr != nil {
 			err = errors.Join(err, decodeErr)
