@@ -103,13 +103,12 @@ func (t Tally) Used(p Policy, at time.Time) uint64 {
 	if p.Window == 0 {
 		return t.Count
 	}
-	used := uint64(0)
-	for _, failure := range t.Times {
-		if failure.After(at.Add(-p.Window)) {
-			used++
-		}
-	}
-	return used
+	return uint64(len(t.inWindow(p, at)))
+}
+
+// inWindow returns the times of the failures that lie within the window that ends at a given time.
+func (t Tally) inWindow(p Policy, at time.Time) []time.Time {
+	return slices.DeleteFunc(slices.Clone(t.Times), func(failure time.Time) bool { return !failure.After(at.Add(-p.Window)) })
 }
 
 // Exhausted reports whether a failure at a given time allows no further
@@ -128,12 +127,7 @@ func (t Tally) Plus(p Policy, at time.Time) Tally {
 	if p.Max == 0 || p.Window == 0 {
 		return out
 	}
-	for _, failure := range t.Times {
-		if failure.After(at.Add(-p.Window)) {
-			out.Times = append(out.Times, failure)
-		}
-	}
-	out.Times = append(out.Times, at)
+	out.Times = append(t.inWindow(p, at), at)
 	if extra := len(out.Times) - MaxWindowed; extra > 0 {
 		out.Times = out.Times[extra:]
 	}
