@@ -2,11 +2,7 @@
 
 package facts
 
-import (
-	"strings"
-
-	"github.com/docker/docker/api/types/swarm"
-)
+import "github.com/docker/docker/api/types/swarm"
 
 // itemHasClients is an item of Label.
 const itemHasClients = "has-clients"
@@ -15,8 +11,4 @@ const itemHasClients = "has-clients"
 func HasClients(labels map[string]string) bool { return lists(labels[Label], itemHasClients) }
 
 // MarkHasClients adds Record.HasClients to a spec.
-func MarkHasClients(spec *swarm.ServiceSpec) {
-	if !HasClients(spec.Labels) {
-		putLabel(spec, Label, strings.TrimPrefix(spec.Labels[Label]+","+itemHasClients, ","))
-	}
-}
+func MarkHasClients(spec *swarm.ServiceSpec) { addItem(spec, itemHasClients) }

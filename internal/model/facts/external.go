@@ -37,11 +37,7 @@ func requestExternal(spec *swarm.ServiceSpec) Sources {
 }
 
 // MarkExternal adds the source of a volume mount to Record.External.
-func MarkExternal(spec *swarm.ServiceSpec, source string) {
-	if item := externalItem(source); !lists(spec.Labels[Label], item) {
-		putLabel(spec, Label, strings.TrimPrefix(spec.Labels[Label]+","+item, ","))
-	}
-}
+func MarkExternal(spec *swarm.ServiceSpec, source string) { addItem(spec, externalItem(source)) }
 
 // IsExternal reports whether a mount in a task's spec has a volume in Record.External.
 func IsExternal(t *api.Task, m api.Mount) bool {

@@ -102,7 +102,14 @@ func StateOneByOne(spec *swarm.ServiceSpec, chosen bool) {
 	if chosen {
 		item = itemOneByOne
 	}
-	putLabel(spec, Label, strings.TrimPrefix(spec.Labels[Label]+","+item, ","))
+	addItem(spec, item)
+}
+
+// addItem adds an item to Label, unless that lists it.
+func addItem(spec *swarm.ServiceSpec, item string) {
+	if !lists(spec.Labels[Label], item) {
+		putLabel(spec, Label, strings.TrimPrefix(spec.Labels[Label]+","+item, ","))
+	}
 }
 
 // DeniesOneByOne reports whether a client has stated that the user has set no parallelism of 1. Settle drops that statement.
