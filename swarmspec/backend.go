@@ -149,17 +149,12 @@ func storedTraffic(t *api.Task) condition.Traffic {
 
 // Ports returns a published port as the packet filter needs it: once for each of its addresses.
 func Ports(p *api.PortConfig) (ports []redirect.Port) {
+	port := redirect.Port{Proto: strings.ToLower(p.Protocol.String()), Published: uint16(p.PublishedPort), Target: uint16(p.TargetPort)}
 	for _, addr := range portaddr.Addrs(p.Name) {
-		port := Port(p)
 		port.HostIP = addr
 		ports = append(ports, port)
 	}
 	return ports
-}
-
-// Port returns a published port without its addresses. Use Ports for the packet filter.
-func Port(p *api.PortConfig) redirect.Port {
-	return redirect.Port{Proto: strings.ToLower(p.Protocol.String()), Published: uint16(p.PublishedPort), Target: uint16(p.TargetPort)}
 }
 
 // SetProxyProtocol returns the ports of a task as the labels of its service want them.

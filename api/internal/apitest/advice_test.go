@@ -94,7 +94,7 @@ func TestAdviceWorks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, s := range remedy.Settings() {
+	for s := range remedy.SettingCount {
 		if !strings.Contains(string(help), s.Flag()+" ") {
 			t.Errorf("satl service update has no flag %s", s.Flag())
 		}

@@ -22,7 +22,6 @@ import (
 	"satld/api/internal/httpx"
 	"satld/executor"
 	"satld/executor/execs"
-	"satld/internal/model/events"
 	"satld/internal/util/escape"
 	"satld/internal/util/fault"
 	"satld/jail"
@@ -257,7 +256,7 @@ func (x *execRun) wait() {
 		code = cmp.Or(code, exitNotStarted)
 	}
 	x.execs.End(x.exec.ID, code, time.Now())
-	x.publishExec(x.container, dockerevents.ActionExecDie, x.exec.ID, nil, map[string]string{"exitCode": events.ExitCode(code)})
+	x.publishExec(x.container, dockerevents.ActionExecDie, x.exec.ID, nil, map[string]string{"exitCode": strconv.Itoa(code)})
 }
 
 // attached runs the process with a client's stream as its input and output, and

@@ -7,7 +7,6 @@ package events
 import (
 	"cmp"
 	"maps"
-	"strconv"
 	"sync"
 	"time"
 
@@ -89,9 +88,6 @@ func Container(action events.Action, id string, attributes map[string]string) ev
 		// Deprecated fields, which older clients still read.
 		Status: string(action), ID: id, From: attributes["image"]}
 }
-
-// ExitCode formats an exit code as an event attribute.
-func ExitCode(code int) string { return strconv.Itoa(code) }
 
 // Image returns an event of an image. name is one of its names, or its ID.
 func Image(action events.Action, id, name string, labels map[string]string) events.Message {

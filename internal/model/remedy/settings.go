@@ -53,7 +53,7 @@ const (
 	JobTimeout
 	JobOverdue
 
-	settingCount
+	SettingCount // how many there are
 )
 
 // spelling is how the two clients write a setting.
@@ -65,7 +65,7 @@ type spelling struct {
 	rival string // another key for the same thing, which the daemon cannot tell from this one
 }
 
-var spellings = [settingCount]spelling{
+var spellings = [SettingCount]spelling{
 	NoProbe:         {flag: "--no-healthcheck", key: "healthcheck/disable", value: "true", plain: true},
 	ProbeCommand:    {flag: "--health-cmd %s", key: "healthcheck/test"},
 	ProbeInherit:    {flag: "--health-inherit", key: "labels/satl.health.inherit", value: "true"},
@@ -106,14 +106,6 @@ var spellings = [settingCount]spelling{
 	RollbackMonitor: {flag: "--rollback-monitor %s", key: "deploy/rollback_config/monitor", plain: true},
 	JobTimeout:      {flag: "--label-add satl.job.timeout=%s", key: "deploy/labels/satl.job.timeout"},
 	JobOverdue:      {flag: "--label-add satl.job.overdue-after=%s", key: "deploy/labels/satl.job.overdue-after"},
-}
-
-// Settings returns all settings.
-func Settings() (all []Setting) {
-	for s := range settingCount {
-		all = append(all, s)
-	}
-	return all
 }
 
 // Flag returns the flag of `satl service update` that changes the setting.

@@ -50,7 +50,7 @@ func TestAllAdviceHasACase(t *testing.T) {
 	for _, c := range brokenProjects {
 		covered = append(covered, c.settings...)
 	}
-	for _, s := range remedy.Settings() {
+	for s := range remedy.SettingCount {
 		if !slices.Contains(covered, s) {
 			t.Errorf("no broken project is cured by %v", s)
 		}
