@@ -5,6 +5,8 @@ package health
 import (
 	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -52,23 +54,25 @@ func TestWithdrawnTaskReturns(t *testing.T) {
 func TestUnhealthyTasksAreReplacedOneAtATime(t *testing.T) {
 	harness.Parallel(t)
 	d := harness.Loaded(t)
+	// One file fails all tasks at once. It also keeps the first successor from passing, which would free the turn.
+	shared := t.TempDir()
+	bad := filepath.Join(shared, "bad")
 	d.Docker("service", "create", "--quiet", "-d", "--name", "web", "--replicas", "4", "--label", "satl.health.replace-parallelism=1",
+		"--mount", "type=bind,readonly,target=/tmp,source="+shared,
 		"--restart-delay", "1s", "--stop-grace-period", "1s", "--health-interval", "1s", "--health-timeout", "10s", "--health-retries", "2",
 		"--health-start-period", "15s",
 		"--container-label", "satl.health.http=/health", "--container-label", "satl.health.http.port=80", "app:1", "/app", "-delay", "5s")
 	var before []harness.Task
 	harness.Eventually(t, 60*time.Second, "4 tasks run", func() bool { before = d.Running("web"); return len(before) == 4 })
-	for _, x := range before {
-		d.Docker("exec", x.Status.ContainerStatus.ContainerID, "touch", "/tmp/bad")
+	if err := os.WriteFile(bad, nil, 0o600); err != nil {
+		t.Fatal(err)
 	}
-	harness.Eventually(t, 30*time.Second, "one task is replaced", func() bool { return len(d.Tasks("web")) > 4 })
-	for _, x := range before {
-		if x := taskOf(d, "web", x.ID); x.Status.State == "running" {
-			// It may be replaced at this very moment.
-			if _, stderr, err := d.Try("exec", x.Status.ContainerStatus.ContainerID, "rm", "-f", "/tmp/bad"); err != nil {
-				t.Logf("task %s: %s", x.ID, stderr)
-			}
-		}
+	harness.Eventually(t, 30*time.Second, "all tasks are unhealthy, and one is replaced", func() bool {
+		shown := d.Docker("service", "ps", "--no-trunc", "web")
+		return strings.Count(shown, "unhealthy: 2/2 probes failed") >= 4 && len(d.Tasks("web")) > 4
+	})
+	if err := os.Remove(bad); err != nil {
+		t.Fatal(err)
 	}
 	harness.Eventually(t, 60*time.Second, "4 tasks run again", func() bool { return len(d.Running("web")) == 4 })
 	kept := 0
