@@ -16,7 +16,7 @@ import (
 	"satld/internal/host/sockets"
 	"satld/internal/model/advisory"
 	"satld/internal/model/condition"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 )
 
 // alwaysSays makes probes with one result.
@@ -83,7 +83,7 @@ func TestHealthLabelOfImage(t *testing.T) {
 				}
 				return []sockets.Server{{Proto: "tcp", Addr: netip.MustParseAddrPort(c.listens)}}
 			}
-			task.ServiceAnnotations.Labels = map[string]string{preset.Label: preset.Production}
+			task.ServiceAnnotations.Labels = map[string]string{policy.Label: policy.Production}
 			task.Spec.GetContainer().Labels = map[string]string{healthcheck.LabelInherit: "auto"}
 			if c.change != nil {
 				c.change(task)

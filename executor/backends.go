@@ -45,7 +45,7 @@ func (b *backends) standing(r Record) condition.Standing {
 		s.Checks, s.AppUnhealthy = r.Checks(), c.App.Avoided()
 		s.Closed, s.Replaces = r.ClosedPools(), r.TakesOver()
 	}
-	if r.Preset && s.Traffic <= condition.Fallback {
+	if r.Rules().Probe.WeighsLoad && s.Traffic <= condition.Fallback {
 		s.Load = r.Load
 	}
 	return s

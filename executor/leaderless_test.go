@@ -11,7 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/condition"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/restart"
 	"satld/internal/model/traits"
 )
@@ -213,7 +213,7 @@ func TestSweep(t *testing.T) {
 func TestMemberWithoutLeader(t *testing.T) {
 	for source, isMember := range map[string]bool{"data{{.Task.Slot}}": true, "data": false} {
 		leaderless(t, source, func(t *testing.T, b *bench, task *api.Task) {
-			task.ServiceAnnotations.Labels = map[string]string{preset.Label: preset.Production}
+			task.ServiceAnnotations.Labels = map[string]string{policy.Label: policy.Production}
 			task.Spec.GetContainer().Mounts = []api.Mount{{Type: api.MountTypeVolume, Source: source, Target: "/data"}}
 			tied(task)
 			bad := failingSwitch(b)

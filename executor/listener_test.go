@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"satld/internal/host/sockets"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 )
 
 func TestNoListenerIsReported(t *testing.T) {
@@ -43,7 +43,7 @@ func TestNoListenerIsReported(t *testing.T) {
 				task.Endpoint = nil
 			}
 			if !c.plain {
-				task.ServiceAnnotations.Labels = map[string]string{preset.Label: preset.Production}
+				task.ServiceAnnotations.Labels = map[string]string{policy.Label: policy.Production}
 			}
 			if err := prepared(t, b, task).Start(t.Context()); err != nil {
 				t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 	"satld/healthcheck/probe"
 	"satld/internal/host/sockets"
 	"satld/internal/model/condition"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/util/loop"
 	"satld/traffic"
 )
@@ -85,7 +85,7 @@ func TestLateProbe(t *testing.T) {
 			b.leader.may = true
 			server := &slowServer{from: time.Now().Add(time.Minute), hang: c.hang, delay: c.delay, status: c.status}
 			b.node.taskExecutor.probes.newProbe = server.NewProbe
-			labels := map[string]string{preset.Label: preset.Production}
+			labels := map[string]string{policy.Label: policy.Production}
 			if c.noPreset {
 				labels = nil
 			}
@@ -123,7 +123,7 @@ func TestQueueOfTaskInDoubt(t *testing.T) {
 			defer b.close()
 			server := &slowServer{from: time.Now().Add(time.Minute), delay: 28 * time.Second, status: "200"}
 			b.node.taskExecutor.probes.newProbe = server.NewProbe
-			running(t, b, everySecond(2), map[string]string{preset.Label: preset.Production})
+			running(t, b, everySecond(2), map[string]string{policy.Label: policy.Production})
 			time.Sleep(time.Until(server.from.Add(calmAfter)))
 			b.traffic.mu.Lock()
 			b.traffic.backends["other"] = traffic.Backend{ServiceID: "service1", ServiceName: "web", Serving: true, Process: true}

@@ -16,8 +16,7 @@ import (
 	"satld/healthcheck/probe"
 	"satld/internal/host/sockets"
 	"satld/internal/model/condition"
-	"satld/internal/model/facts"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/util/fault"
 	"satld/jail"
 )
@@ -87,7 +86,7 @@ func TestBehaviourDecidesTheTimeToRecover(t *testing.T) {
 				health.Test, health.Interval = []string{"CMD", name, "-U", name}, gogotypes.DurationProto(5*time.Second)
 				task := webTask(health)
 				task.Spec.GetContainer().Labels = map[string]string{"satl.health.replace-after": "5m"}
-				task.ServiceAnnotations.Labels = map[string]string{preset.Label: preset.Production, facts.LabelFilled: facts.ReplaceAfter.String()}
+				task.ServiceAnnotations.Labels = map[string]string{policy.Label: policy.Production, policy.LabelDerived: policy.ReplaceAfter.String()}
 				if err := prepared(t, b, task).Start(t.Context()); err != nil {
 					t.Fatal(err)
 				}

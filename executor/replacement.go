@@ -25,7 +25,7 @@ func needsPermission(r Record) bool { return r.TaskID != "" }
 // takesTurns reports whether the leader decides when the task is replaced. That does
 // not apply to a task that has never passed its probe, which serves no clients.
 func takesTurns(r Record) bool {
-	limited := r.ReplaceLimited || r.Preset || r.FailOpen
+	limited := r.ReplaceLimited || r.Rules().Restart.StandsIn || r.FailOpen
 	return limited && r.Phase.Passed()
 }
 
@@ -46,7 +46,7 @@ func (r *run) mayRestartAlone(rec Record) bool {
 // mayLackQuorum reports whether a member may only fail because the others are away, like the managers.
 func (r *run) mayLackQuorum(rec Record) bool {
 	t := r.c.assignment()
-	if t == nil || !rec.Preset || !rec.Phase.Passed() {
+	if t == nil || !rec.Rules().Rollout.KeepsMajority || !rec.Phase.Passed() {
 		return false
 	}
 	return traits.OfTask(t).Members && !r.backends.othersServe(rec)

@@ -9,7 +9,7 @@ import (
 
 	"satld/executor/internal/record"
 	"satld/healthcheck/taskhealth"
-	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/internal/util/loop"
 )
 
@@ -36,8 +36,8 @@ func (n *healthNode) Facts() taskhealth.Facts {
 	defer n.c.mu.Unlock()
 	r := &n.c.rec
 	return taskhealth.Facts{
-		OfService: r.TaskID != "", Preset: r.Preset, FailOpen: r.FailOpen, Ejects: r.Eject,
-		ImageProbe: r.ImageProbe || r.Guesses.Probe != facts.ProbeChosen,
+		OfService: r.TaskID != "", Rules: r.Rules(), FailOpen: r.FailOpen, Ejects: r.Eject,
+		ImageProbe: r.ImageProbe || r.Guesses.Probe != policy.ProbeChosen,
 		Admitted:   r.Phase.Passed(), Serves: r.Phase == record.PhaseServing, Paused: r.State == Paused,
 		Replaceable: r.Replaceable(), Stops: r.Phase.Stops(),
 		InRollout: n.inRollout && r.AwaitsProof(), MayBeCold: r.MayBeCold(),

@@ -52,7 +52,7 @@ func (r *run) act(a taskhealth.Action) {
 		r.c.change(func(rec *Record) { rec.Proof = a.Proof })
 	case taskhealth.Attest:
 		r.records.updateAsync(r.c, func(rec *Record) { rec.Evidence = a.Evidence })
-		r.unpublished = r.unpublished || before.Preset && before.Phase.Passed()
+		r.unpublished = r.unpublished || before.Rules().Traffic.WatchesSockets && before.Phase.Passed()
 	}
 }
 
@@ -104,7 +104,7 @@ func (r *run) report(before Record, s taskhealth.Standing) {
 	if s.Load != before.Load || s.Overload != before.Overload {
 		r.records.saveAsync(r.c)
 	}
-	r.unpublished = r.unpublished || before.Preset && s.Load != before.Load
+	r.unpublished = r.unpublished || before.Rules().Probe.WeighsLoad && s.Load != before.Load
 	if before.Overload == condition.NoOverload && s.Overload != condition.NoOverload {
 		r.log.with(before).Warn("task overloaded: it passes its probe only late, or now and then")
 	}

@@ -8,8 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"satld/internal/model/facts"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 )
 
 func TestWaivedProbe(t *testing.T) {
@@ -19,7 +18,7 @@ func TestWaivedProbe(t *testing.T) {
 		bad, id := failingSwitch(b), taskContainerID("task1")
 		bad.Store(true)
 		task := labelled(everySecond(3), map[string]string{"satl.health.start-limit": "5m"})
-		task.ServiceAnnotations.Labels = map[string]string{preset.Label: preset.Production, facts.LabelFilled: (facts.Inherit | facts.StartLimit).String()}
+		task.ServiceAnnotations.Labels = map[string]string{policy.Label: policy.Production, policy.LabelDerived: (policy.Inherit | policy.StartLimit).String()}
 		expect := func(when string, serving, waived bool) Snapshot {
 			t.Helper()
 			time.Sleep(20 * time.Second)
@@ -41,7 +40,7 @@ func TestWaivedProbe(t *testing.T) {
 		expect("after its adoption", true, true)
 
 		task = task.Copy()
-		task.ServiceAnnotations.Labels = facts.ProbeProved.Put(task.ServiceAnnotations.Labels)
+		task.ServiceAnnotations.Labels = policy.ProbeProved.Put(task.ServiceAnnotations.Labels)
 		if err := c.Update(t.Context(), task); err != nil {
 			t.Fatal(err)
 		}

@@ -13,8 +13,8 @@ import (
 
 	"satld/healthcheck/internal/judge"
 	"satld/healthcheck/probe"
-	"satld/internal/model/facts"
 	"satld/internal/model/guess"
+	"satld/internal/model/policy"
 )
 
 // behaviour returns the result of a probe that begins at a time after the task's start, and how long it takes.
@@ -84,7 +84,7 @@ func deployedAs(way string, hc container.HealthConfig, port uint16) (Policy, err
 	case "preset, image":
 		spec.Healthcheck, spec.Labels[LabelInherit] = &container.HealthConfig{StartInterval: hc.StartInterval}, inheritAuto
 		spec.Guesses = withPreset
-		spec.Guesses.Probe = facts.ProbeProved
+		spec.Guesses.Probe = policy.ProbeProved
 	}
 	if spec.Guesses.Tightened && spec.Healthcheck.StartPeriod == 0 {
 		spec.Labels[labelStartLimit], spec.Guesses.StartLimit = "5m", true

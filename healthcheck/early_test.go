@@ -10,9 +10,10 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/healthcheck/taskhealth"
+	"satld/internal/model/policy"
 )
 
-var startingWithPreset = taskhealth.Facts{OfService: true, Preset: true}
+var startingWithPreset = taskhealth.Facts{OfService: true, Rules: policy.Full.Grants()}
 
 func TestWhichProbesAreEarly(t *testing.T) {
 	command := []string{"CMD", "x"}

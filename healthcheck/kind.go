@@ -31,7 +31,7 @@ func (k Kind) Connects() bool { return k != Exec && k != File }
 // isHTTP reports whether the probe sends a GET request.
 func (k Kind) isHTTP() bool { return k == HTTP || k == HTTPS }
 
-// Profile is a preset of settings. See docs/reference/health/profiles.md.
+// Profile is a named set of settings. See docs/reference/health/profiles.md.
 type Profile int
 
 const (

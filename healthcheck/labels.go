@@ -15,7 +15,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"satld/healthcheck/probe"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 )
 
 // Container labels for what Docker's Healthcheck has no field for. They are
@@ -384,7 +384,7 @@ const (
 	// LabelFailOpen sends traffic to all running tasks while none is healthy: "true".
 	LabelFailOpen = "satl.traffic.fail-open"
 	// LabelEject moves traffic away from a failing task before its verdict: "true". The same label of the cluster is the default.
-	LabelEject = "satl.traffic.eject"
+	LabelEject = policy.LabelEject
 	// LabelAppHealth keeps a service's published ports from the nodes on which its application is unhealthy: "true".
 	LabelAppHealth = "satl.traffic.app-health"
 	// LabelKeepConnections leaves a withdrawn task its open connections and its address: "true".
@@ -397,5 +397,5 @@ const (
 
 // LiveLabels returns the service labels whose changes apply to running tasks.
 func LiveLabels() []string {
-	return []string{LabelAppHealth, LabelDrain, LabelEject, LabelFailOpen, LabelKeepConnections, LabelNotReady, LabelReplaceParallelism, LabelRequires, preset.Label}
+	return []string{LabelAppHealth, LabelDrain, LabelEject, LabelFailOpen, LabelKeepConnections, LabelNotReady, LabelReplaceParallelism, LabelRequires, policy.Label}
 }

@@ -13,6 +13,7 @@ import (
 	"satld/healthcheck/probe"
 	"satld/healthcheck/taskhealth"
 	"satld/internal/model/advisory"
+	"satld/internal/model/policy"
 )
 
 // node is a taskhealth.Node whose task listens on port 80.
@@ -21,7 +22,7 @@ type node struct {
 	act   func(taskhealth.Action) // may be nil
 }
 
-var servingWithPreset = taskhealth.Facts{OfService: true, Preset: true, Admitted: true}
+var servingWithPreset = taskhealth.Facts{OfService: true, Rules: policy.Full.Grants(), Admitted: true}
 
 func (n node) Facts() taskhealth.Facts                                { return n.facts }
 func (node) Observe(context.Context, bool) (o taskhealth.Observation) { return o }

@@ -28,7 +28,7 @@ type Settings struct {
 	StartPeriod   time.Duration
 	StartInterval time.Duration // the wait between probes until the first pass
 
-	Profile Profile // the preset that the settings come from
+	Profile Profile // that the settings come from
 	Kind    Kind
 	Path    string          // the request target of HTTP, or the status file of File
 	Port    uint16          // of the kinds that connect
@@ -231,7 +231,7 @@ func (s Settings) rules() judge.Rules {
 			Readiness: s.Readiness, Connects: s.Kind.Connects(),
 			FixedStart: s.ownStartInterval || s.First != 0 || s.Profile != Docker,
 		},
-		Preset: judge.Preset{Guesses: s.guesses, Docker: s.docker},
+		Derived: judge.Derived{Guesses: s.guesses, Docker: s.docker},
 	}
 }
 

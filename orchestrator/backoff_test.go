@@ -9,7 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/internal/model/restart"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/task"
@@ -136,15 +136,15 @@ func TestPresetBackoffIsForFailures(t *testing.T) {
 		script func(*api.Task) script
 		slowed bool
 	}{
-		"worker":                {facts.MaxDelay.String(), completesAfter(20 * time.Second), false},
-		"crashes":               {facts.MaxDelay.String(), failsAfter(8 * time.Second), true},
-		"crashes after a while": {facts.MaxDelay.String(), failsAfter(20 * time.Second), false},
-		"quick worker":          {facts.MaxDelay.String(), completesAfter(8 * time.Second), false},
+		"worker":                {policy.MaxDelay.String(), completesAfter(20 * time.Second), false},
+		"crashes":               {policy.MaxDelay.String(), failsAfter(8 * time.Second), true},
+		"crashes after a while": {policy.MaxDelay.String(), failsAfter(20 * time.Second), false},
+		"quick worker":          {policy.MaxDelay.String(), completesAfter(8 * time.Second), false},
 		"the user's max-delay":  {"", completesAfter(20 * time.Second), true},
 	} {
 		simulate(t, 1, func(s *sim) {
 			s.setScript(c.script)
-			s.create(simSpec(1, labels(restart.LabelMaxDelay, "1m", facts.LabelFilled, c.filled)))
+			s.create(simSpec(1, labels(restart.LabelMaxDelay, "1m", policy.LabelDerived, c.filled)))
 			took := s.await(time.Hour, "ten runs", func() bool { return s.watch.made(1) > 10 })
 			if slowed := took > 10*23*time.Second; slowed != c.slowed {
 				t.Errorf("%s: ten runs took %v", name, took)

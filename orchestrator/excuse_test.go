@@ -12,7 +12,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator/task"
 )
@@ -188,7 +188,7 @@ func TestExcuseEnds(t *testing.T) {
 			s.reportCondition(slices.MinFunc(tasks, newestFirst), condition.Condition{NoListener: true})
 		}
 	}
-	withPreset := labels(preset.Label, preset.Production)
+	withPreset := labels(policy.Label, policy.Production)
 	for name, c := range map[string]struct {
 		before, deploy func(*sim)
 		excused        time.Duration // the rollback follows within 20 s

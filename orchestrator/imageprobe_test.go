@@ -10,21 +10,21 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/model/condition"
-	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/orchestrator/internal/snapshot"
 )
 
 func TestTasksLearnWhetherTheImageProbeFits(t *testing.T) {
-	for reported, want := range map[*condition.Condition]facts.Fit{
-		{}:                          facts.ProbeProved,
-		{Health: condition.Failing}: facts.ProbeProved,
-		{Waived: true}:              facts.ProbeWaived,
-		{Unprobed: true}:            facts.ProbeUntried,
-		{Stop: condition.Draining}:  facts.ProbeUntried,
-		{Health: condition.Pending}: facts.ProbeUntried,
+	for reported, want := range map[*condition.Condition]policy.Fit{
+		{}:                          policy.ProbeProved,
+		{Health: condition.Failing}: policy.ProbeProved,
+		{Waived: true}:              policy.ProbeWaived,
+		{Unprobed: true}:            policy.ProbeUntried,
+		{Stop: condition.Draining}:  policy.ProbeUntried,
+		{Health: condition.Pending}: policy.ProbeUntried,
 	} {
 		v := View{Service: serviceOf(2), Nodes: upNodes("n1")}
-		v.Service.Spec.Annotations.Labels = map[string]string{facts.LabelFilled: facts.Inherit.String()}
+		v.Service.Spec.Annotations.Labels = map[string]string{policy.LabelDerived: policy.Inherit.String()}
 		v.Service.Spec.Task.Runtime = &api.TaskSpec_Container{Container: &api.ContainerSpec{Labels: map[string]string{healthcheck.LabelInherit: "auto"}}}
 		v.Tasks = []*api.Task{taskAt(1, "n1", api.TaskStateRunning, time.Hour), taskAt(2, "n1", api.TaskStateStarting, time.Second)}
 		for _, task := range v.Tasks {
@@ -40,18 +40,18 @@ func TestTasksLearnWhetherTheImageProbeFits(t *testing.T) {
 		}
 		v.Tasks = v.Tasks[1:] // the knowledge outlasts the task that has reported it
 		for _, task := range []*api.Task{v.Tasks[0], snapshot.New(v, epoch).NewTask(snapshot.Key{Number: 1}).Encode()} {
-			if got := facts.FitIn(task.ServiceAnnotations.Labels); got != want {
+			if got := policy.FitIn(task.ServiceAnnotations.Labels); got != want {
 				t.Errorf("%+v: slot %d has the fit %d, want %d", reported, task.Slot, got, want)
 			}
 		}
-		if labels := v.Service.Spec.Annotations.Labels; labels[facts.LabelFilled] != facts.Inherit.String() {
+		if labels := v.Service.Spec.Annotations.Labels; labels[policy.LabelDerived] != policy.Inherit.String() {
 			t.Errorf("%+v: the spec has changed: %v", reported, labels)
 		}
 	}
 }
 
 func TestExitWithoutAPass(t *testing.T) {
-	for state, want := range map[api.TaskState]facts.Fit{api.TaskStateCompleted: facts.ProbeWaived, api.TaskStateFailed: facts.ProbeUntried} {
+	for state, want := range map[api.TaskState]policy.Fit{api.TaskStateCompleted: policy.ProbeWaived, api.TaskStateFailed: policy.ProbeUntried} {
 		task := taskAt(1, "n1", state, time.Minute)
 		task.Spec.Runtime = &api.TaskSpec_Container{Container: &api.ContainerSpec{Labels: map[string]string{healthcheck.LabelInherit: "auto"}}}
 		condition.Condition{Health: condition.Pending, Stop: condition.Ended}.Put(&task.Status)

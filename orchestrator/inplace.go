@@ -10,6 +10,7 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
 	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/internal/model/replica"
 	"satld/internal/model/restart"
 	"satld/internal/model/revision"
@@ -55,7 +56,7 @@ func renewed(s *snapshot.Snapshot, t *snapshot.Task, service replica.ID) bool {
 // planProbeFit passes what is known about the probe of the image to the live tasks that know less.
 func planProbeFit(s *snapshot.Snapshot) (intents []intent.Intent) {
 	for _, t := range s.Live {
-		if labels := t.ServiceAnnotations.Labels; facts.FitIn(labels).Optional() && s.ProbeFit().Overrules(labels) {
+		if labels := t.ServiceAnnotations.Labels; policy.FitIn(labels).Optional() && s.ProbeFit().Overrules(labels) {
 			informed := t.Edit()
 			informed.ServiceAnnotations.Labels = s.ProbeFit().Put(labels)
 			intents = append(intents, intent.Update("the image's probe was tried", informed))

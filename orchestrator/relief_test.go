@@ -11,7 +11,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/model/condition"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/restart"
 	"satld/internal/model/taskstate"
 )
@@ -40,7 +40,7 @@ func expectPermissions(t *testing.T, when string, v View, want ...bool) {
 }
 
 func TestSuccessorOfUnhealthyTaskStartsFirst(t *testing.T) {
-	v := allUnhealthy(preset.Label, preset.Production)
+	v := allUnhealthy(policy.Label, policy.Production)
 	expectPermissions(t, "at first", v, false, false, false)
 	changes := Plan(v, epoch).Changes
 	if len(changes) != 1 || len(changes[0].Create) != 1 {
@@ -66,7 +66,7 @@ func TestSuccessorOfUnhealthyTaskStartsFirst(t *testing.T) {
 }
 
 func TestUnhealthyTaskWithDataStopsFirst(t *testing.T) {
-	v := allUnhealthy(preset.Label, preset.Production)
+	v := allUnhealthy(policy.Label, policy.Production)
 	withVolume(&v.Service.Spec)
 	for _, task := range v.Tasks {
 		task.Spec = v.Service.Spec.Task

@@ -14,8 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/condition"
-	"satld/internal/model/facts"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/orchestrator/internal/cause"
@@ -27,7 +26,7 @@ import (
 // specWith returns a stop-first spec with the preset and some changes. Each task reserves 1 GiB.
 func specWith(replicas uint64, changes ...func(*api.ServiceSpec)) api.ServiceSpec {
 	spec := simSpec(replicas, reserving(1))
-	spec.Annotations.Labels = map[string]string{preset.Label: preset.Production}
+	spec.Annotations.Labels = map[string]string{policy.Label: policy.Production}
 	for _, change := range changes {
 		change(&spec)
 	}
@@ -44,7 +43,7 @@ func withChosenOrder(spec *api.ServiceSpec) { spec.Update.Order = api.UpdateConf
 
 func withPresetOrder(spec *api.ServiceSpec) {
 	withChosenOrder(spec)
-	spec.Annotations.Labels[facts.LabelFilled] = facts.UpdateOrder.String()
+	spec.Annotations.Labels[policy.LabelDerived] = policy.UpdateOrder.String()
 }
 
 func withPublishedPort(spec *api.ServiceSpec) {

@@ -12,8 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/condition"
-	"satld/internal/model/facts"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/restart"
 	"satld/orchestrator/task"
 )
@@ -25,8 +24,8 @@ const (
 
 // presetSpec returns a spec as the preset fills it in, with further changes, which may be nil.
 func presetSpec(replicas uint64, changes ...func(*api.ServiceSpec)) api.ServiceSpec {
-	filled := (facts.MaxDelay | facts.UpdateOrder | facts.FailureAction).String()
-	spec := simSpec(replicas, labels(preset.Label, preset.Production, facts.LabelFilled, filled, restart.LabelMaxDelay, "1m"))
+	filled := (policy.MaxDelay | policy.UpdateOrder | policy.FailureAction).String()
+	spec := simSpec(replicas, labels(policy.Label, policy.Production, policy.LabelDerived, filled, restart.LabelMaxDelay, "1m"))
 	spec.Update.Order, spec.Update.FailureAction = api.UpdateConfig_START_FIRST, api.UpdateConfig_ROLLBACK
 	spec.Update.Monitor = gogotypes.DurationProto(15 * time.Second)
 	for _, change := range changes {
@@ -116,7 +115,7 @@ func TestEarlierTasksStayWatched(t *testing.T) {
 		want    api.UpdateStatus_UpdateState
 	}{
 		"crash":              {nil, reports{crash}, updateRollsBack},
-		"without the preset": {labels(preset.Label, preset.None, facts.LabelFilled, ""), reports{crash}, updateCompletes},
+		"without the preset": {labels(policy.Label, policy.None, policy.LabelDerived, ""), reports{crash}, updateCompletes},
 		"with data":          {withData, reports{crash}, updateCompletes},
 		"unhealthy":          {nil, reports{{Health: condition.Replaceable}, {Cause: condition.Unhealthy}}, updateRollsBack},
 		"stalls briefly":     {nil, reports{{Health: condition.Replaceable}, {}}, updateCompletes},
@@ -167,7 +166,7 @@ func TestOneCrashDowngradesNoData(t *testing.T) {
 		"only the first writes":     {nil, reports{crash, crashUntouched}, api.UpdateStatus_PAUSED},
 		"unhealthy":                 {nil, reports{{Cause: condition.Unhealthy}}, api.UpdateStatus_PAUSED},
 		"unhealthy without a write": {nil, reports{{Cause: condition.Unhealthy, Untouched: true}}, updateRollsBack},
-		"the user's rollback":       {labels(facts.LabelFilled, ""), reports{crash}, updateRollsBack},
+		"the user's rollback":       {labels(policy.LabelDerived, ""), reports{crash}, updateRollsBack},
 		"read-only":                 {readOnly, reports{crash}, updateRollsBack},
 		"never restarted":           {neverRestarted, reports{crash}, api.UpdateStatus_PAUSED},
 		"once without a leader":     {nil, reports{{Restarts: restart.Tally{Count: 1, InRow: 1}}}, updateCompletes},

@@ -19,11 +19,11 @@ import (
 	"satld/orchestrator/task"
 )
 
-// Only its node stops an unhealthy task, after it has asked MayReplace. With the preset, planRelief first gives the task a stand-in.
+// Only its node stops an unhealthy task, after it has asked MayReplace. By policy.Restart.StandsIn, planRelief first gives the task a stand-in.
 
 // planRelief starts the stand-in of one unhealthy task. planStandIns removes it if the old task recovers.
 func planRelief(s *snapshot.Snapshot) (intents []intent.Intent) {
-	if !s.HasPreset() {
+	if !s.Policy.Restart.StandsIn {
 		return nil
 	}
 	for _, sl := range s.Slots {
@@ -51,7 +51,7 @@ func awaitsRelief(s *snapshot.Snapshot, t *snapshot.Task) bool {
 
 // getsStandIn reports whether a task gets a stand-in if it is unhealthy.
 func getsStandIn(s *snapshot.Snapshot, t *snapshot.Task) bool {
-	if !t.Runs() || !t.Live || !s.HasPreset() || !t.Overlaps(cause.Relief) {
+	if !t.Runs() || !t.Live || !s.Policy.Restart.StandsIn || !t.Overlaps(cause.Relief) {
 		return false
 	}
 	leavesAnyway := len(t.Slot.Live) > 1 || t.Slot.Surplus || t.Has(cause.Drain)
@@ -61,8 +61,8 @@ func getsStandIn(s *snapshot.Snapshot, t *snapshot.Task) bool {
 	if t.Unproven() || t.IsCanary() {
 		return false // its end tells the rollout that it has failed
 	}
-	policy := restart.PolicyOf(t.Task)
-	if !policy.Allows(false) || t.Used().Exhausted(policy, s.Now) {
+	restarts := restart.PolicyOf(t.Task)
+	if !restarts.Allows(false) || t.Used().Exhausted(restarts, s.Now) {
 		return false
 	}
 	return intent.MayHaveSuccessor(s, t)
@@ -139,7 +139,7 @@ func mayRestartMember(s *snapshot.Snapshot, t *snapshot.Task) bool {
 
 // keepsUnhealthy reports whether the unhealthy tasks of a service may get traffic.
 func keepsUnhealthy(s *snapshot.Snapshot) bool {
-	return s.HasPreset() || s.Service.Spec.Annotations.Labels[healthcheck.LabelFailOpen] == "true"
+	return s.Policy.Probe.WeighsLoad || s.Service.Spec.Annotations.Labels[healthcheck.LabelFailOpen] == "true"
 }
 
 // isLastFallback reports whether a task is all that its service can route to, while another replica tries to start.
@@ -157,7 +157,7 @@ const unlimited = math.MaxInt
 
 // replaceLimit returns how many slots may be under replacement at a time.
 //
-// Replacement may not cure a failure that all tasks share. So with the preset it begins with one, and speeds up as
+// Replacement may not cure a failure that all tasks share. So by that policy it begins with one, and speeds up as
 // successors serve: of 10 unhealthy tasks, one is replaced at a time until 4 serve, then two, and from 6 on three.
 func replaceLimit(s *snapshot.Snapshot) int {
 	if limit, err := strconv.Atoi(s.Service.Spec.Annotations.Labels[healthcheck.LabelReplaceParallelism]); err == nil && limit > 0 {

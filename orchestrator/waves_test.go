@@ -13,6 +13,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/internal/model/taskstate"
 	"satld/orchestrator/task"
 )
@@ -21,8 +22,8 @@ const presetWindow = 15 * time.Second
 
 // inWaves gives a spec of presetSpec the preset's windows, and a published port.
 func inWaves(spec *api.ServiceSpec) {
-	filled := facts.Filled(spec.Annotations.Labels) | facts.UpdateMonitor | facts.RollbackOrder | facts.RollbackMonitor
-	spec.Annotations.Labels[facts.LabelFilled] = filled.String()
+	filled := policy.Of(spec.Annotations.Labels).Derived | policy.UpdateMonitor | policy.RollbackOrder | policy.RollbackMonitor
+	spec.Annotations.Labels[policy.LabelDerived] = filled.String()
 	spec.Update.Parallelism = 1
 	spec.Rollback = spec.Update.Copy()
 	spec.Endpoint = &api.EndpointSpec{Ports: []*api.PortConfig{{TargetPort: 80, PublishedPort: 8080}}}
@@ -72,7 +73,7 @@ func TestReleaseIsProvenOnce(t *testing.T) {
 		return s
 	}
 	ownWindow := func(spec *api.ServiceSpec) {
-		spec.Annotations.Labels[facts.LabelFilled] = (facts.UpdateOrder | facts.FailureAction).String()
+		spec.Annotations.Labels[policy.LabelDerived] = (policy.UpdateOrder | policy.FailureAction).String()
 	}
 	for name, c := range map[string]struct {
 		replicas      uint64

@@ -7,6 +7,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/internal/model/traits"
 )
 
@@ -34,7 +35,7 @@ func keepsName(spec *api.ServiceSpec) bool {
 // has resolved it once follows its address to the next task.
 func BypassesVirtualIP(spec *api.ServiceSpec) bool {
 	labels := spec.Annotations.Labels
-	if !facts.Filled(labels).Has(facts.NameVIP) {
+	if !policy.Of(labels).Derived.Has(policy.NameVIP) {
 		return false // the user has chosen what the name resolves to
 	}
 	if labels[traits.LabelCanaries] != "" {

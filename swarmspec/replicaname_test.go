@@ -8,6 +8,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/internal/model/traits"
 )
 
@@ -35,12 +36,12 @@ func TestWhichNamesResolveToTheReplica(t *testing.T) {
 		"a ready web server":  {web("satl.ready.https"), false, false},
 		"one with a volume":   {func(s *api.ServiceSpec) { s.Task.GetContainer().Labels = map[string]string{"satl.health.http": "/"} }, true, true},
 		"canaries":            {func(s *api.ServiceSpec) { s.Annotations.Labels[traits.LabelCanaries] = "1" }, false, false},
-		"a chosen virtual IP": {func(s *api.ServiceSpec) { s.Annotations.Labels[facts.LabelFilled] = "eject" }, false, false},
+		"a chosen virtual IP": {func(s *api.ServiceSpec) { s.Annotations.Labels[policy.LabelDerived] = "eject" }, false, false},
 	} {
 		for _, image := range []string{"shop", "redis", "nginx"} {
 			container := &api.ContainerSpec{Image: image, Mounts: []api.Mount{{Type: api.MountTypeVolume, Source: "data"}}}
 			s := &api.Service{Spec: api.ServiceSpec{
-				Annotations: api.Annotations{Labels: map[string]string{facts.LabelFilled: "eject,dns-vip"}},
+				Annotations: api.Annotations{Labels: map[string]string{policy.LabelDerived: "eject,dns-vip"}},
 				Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: 1}},
 				Task:        api.TaskSpec{Runtime: &api.TaskSpec_Container{Container: container}},
 			}}

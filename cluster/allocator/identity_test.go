@@ -11,6 +11,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/network"
 	"satld/swarmspec"
 )
@@ -94,7 +95,7 @@ func TestAddressFromANameLeadsToTheSuccessor(t *testing.T) {
 	if !Claimant(s, nil, nil).Distinct {
 		t.Error("a task stands in for another, although clients have the virtual IP")
 	}
-	s.Spec.Annotations.Labels[facts.LabelFilled] = "dns-vip"
+	s.Spec.Annotations.Labels[policy.LabelDerived] = "dns-vip"
 	if Claimant(s, nil, nil).Distinct {
 		t.Error("the address that the name resolves to would end with its task")
 	}

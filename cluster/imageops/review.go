@@ -21,7 +21,7 @@ func (o *Remover) Review(ctx context.Context) (imageuse.Review, error) {
 	if err != nil {
 		return imageuse.Review{}, err
 	}
-	r := imageuse.Review{Asked: asked, Cluster: needs.Cluster, Preset: needs.Preset, Stale: stale, Images: map[string]imageuse.Need{}}
+	r := imageuse.Review{Asked: asked, Cluster: needs.Cluster, Retires: needs.Retires, Stale: stale, Images: map[string]imageuse.Need{}}
 	for _, img := range list {
 		r.Images[img.ID] = imageuse.Unneeded
 	}

@@ -43,7 +43,7 @@ type Verdict struct {
 
 // Standing is what a task's results say about its load.
 type Standing struct {
-	Load     condition.Load     `json:",omitempty"` // without the preset, only Calm or Stalled
+	Load     condition.Load     `json:",omitempty"` // unless it is weighed, only Calm or Stalled
 	Overload condition.Overload `json:",omitempty"`
 	NoQueue  bool               `json:"-"` // its clients would wait in vain
 	Spared   Spared             `json:"-"`

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"satld/internal/model/advisory"
+	"satld/internal/model/policy"
 	"satld/traffic/redirect"
 )
 
@@ -67,7 +68,7 @@ func (s Setup) PublishedTCP() (targets []uint16) {
 // Facts are what the node's record says about a task now.
 type Facts struct {
 	OfService  bool // it is no container of `run`
-	Preset     bool
+	Rules      policy.Rules
 	FailOpen   bool
 	Ejects     bool // its service wants the checks for ejection
 	ImageProbe bool // its first probe is the image's
@@ -79,7 +80,7 @@ type Facts struct {
 	Stops       bool
 
 	InRollout bool // a rollout wants passes as proof
-	MayBeCold bool // a rollout with the preset has just brought it
+	MayBeCold bool // a rollout that proves its release has just brought it
 
 	Outage   bool         // a service that it requires is down, or has just been
 	Required Requirements // for its first probe

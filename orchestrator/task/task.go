@@ -22,7 +22,7 @@ import (
 	"satld/swarmspec"
 )
 
-// ListenLimit is how long a new task without a probe may take to open a published port. It is the preset's start limit.
+// ListenLimit is how long a new task without a probe may take to open a published port. It is the derived start limit.
 const ListenLimit = 5 * time.Minute
 
 // ClockSkew is how far a node's clock may differ from the leader's before its timestamps are ignored.

@@ -7,16 +7,15 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
-	"satld/internal/model/facts"
 	"satld/internal/model/guess"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 )
 
 func TestComposeKeepsDockersTimes(t *testing.T) {
-	for _, cluster := range []string{"", preset.Production} {
+	for _, cluster := range []string{"", policy.Production} {
 		spec := &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: &swarm.ContainerSpec{Image: "app"}}}
-		spec.Labels = map[string]string{facts.LabelFilled: "compose-times"}
-		presetTarget{ServiceSpec: spec, cluster: map[string]string{preset.Label: cluster}}.apply()
+		spec.Labels = map[string]string{policy.LabelDerived: "compose-times"}
+		presetTarget{ServiceSpec: spec, cluster: map[string]string{policy.Label: cluster}}.apply()
 		if !guess.In(spec.Labels).Times {
 			t.Errorf("the cluster's preset is %q: labels %v", cluster, spec.Labels)
 		}

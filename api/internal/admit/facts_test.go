@@ -16,7 +16,7 @@ import (
 	"satld/internal/model/depends"
 	"satld/internal/model/facts"
 	"satld/internal/model/guess"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/restart"
 )
 
@@ -34,7 +34,7 @@ func TestMarkOfNoRestartKeyIsNoSetting(t *testing.T) {
 		"window":             {func(s *swarm.ServiceSpec) { s.TaskTemplate.RestartPolicy.Window = new(time.Hour) }, time.Hour, true},
 		"no window":          {func(s *swarm.ServiceSpec) { s.TaskTemplate.RestartPolicy.Window = nil }, 60001 * time.Millisecond, true},
 		"condition":          {func(s *swarm.ServiceSpec) { s.TaskTemplate.RestartPolicy.Condition = "any" }, 0, false},
-		"the same condition": {func(s *swarm.ServiceSpec) { facts.Choose(s, facts.RestartCondition) }, 0, false},
+		"the same condition": {func(s *swarm.ServiceSpec) { facts.Choose(s, policy.RestartCondition) }, 0, false},
 	} {
 		spec := presetSpec(t, "", "")
 		facts.MarkMayComplete(spec)
@@ -79,11 +79,11 @@ func TestDockerTimesOutlastThePreset(t *testing.T) {
 	spec := presetSpec(t, presetProbe, "")
 	facts.MarkDockerTimes(spec)
 	service, shown := storeWithPreset(t, spec, nil, nil)
-	for _, value := range []string{preset.Production, preset.None} {
-		shown.Labels[preset.Label] = value
+	for _, value := range []string{policy.Production, policy.None} {
+		shown.Labels[policy.Label] = value
 		service, shown = storeWithPreset(t, shown, service, nil)
 	}
-	if shown.Labels[facts.LabelFilled] != "compose-times" {
+	if shown.Labels[policy.LabelDerived] != "compose-times" {
 		t.Errorf("labels %v", shown.Labels)
 	}
 }
@@ -107,7 +107,7 @@ func TestChosenValueIsNoGuess(t *testing.T) {
 	if !guess.In(shown.Labels).ReplaceAfter {
 		t.Fatalf("labels %v", shown.Labels)
 	}
-	facts.Choose(shown, facts.ReplaceAfter)
+	facts.Choose(shown, policy.ReplaceAfter)
 	service, shown = storeWithPreset(t, shown, service, production)
 	if guess.In(shown.Labels).ReplaceAfter || shown.TaskTemplate.ContainerSpec.Labels[labelReplaceAfter] != "5m" {
 		t.Errorf("after the choice: %v", &service.Spec)
@@ -136,14 +136,14 @@ func TestChoiceOfOrderReplacesNoTask(t *testing.T) {
 
 func TestPresetLeavesNoSettingBehind(t *testing.T) {
 	service, shown := storeWithPreset(t, presetSpec(t, presetProbe+presetVolume, ""), nil, production)
-	shown.Labels[preset.Label] = preset.None
+	shown.Labels[policy.Label] = policy.None
 	if _, shown = storeWithPreset(t, shown, service, production); shown.UpdateConfig != nil || len(shown.Labels) != 1 {
 		t.Errorf("updates %+v, labels %v", shown.UpdateConfig, shown.Labels)
 	}
 }
 
 func TestStartFirstReturnsUnlessStopFirstWasChosen(t *testing.T) {
-	for _, chosen := range []facts.Settings{0, facts.UpdateOrder} {
+	for _, chosen := range []policy.Settings{0, policy.UpdateOrder} {
 		service, shown := storeWithPreset(t, presetSpec(t, presetProbe, ""), nil, production)
 		shown.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeVolume, Source: "data", Target: "/data"}}
 		service, shown = storeWithPreset(t, shown, service, production)

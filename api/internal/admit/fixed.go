@@ -83,7 +83,7 @@ func (k *Checker) attachmentsOf(spec *swarm.ServiceSpec, planned map[string]*api
 	return all
 }
 
-// choosesStartFirst reports whether the user has asked for that order, and not the preset.
+// choosesStartFirst reports whether the user has asked for that order, and not satld.
 func choosesStartFirst(spec *swarm.ServiceSpec) bool {
 	free := traits.FromRequest(spec)
 	free.FixedAddress = ""

@@ -10,8 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/model/facts"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
@@ -22,7 +21,7 @@ import (
 // preset would not. Otherwise it returns "". declared is what the client has sent for next. current is nil at creation.
 func (k *Checker) GapWarning(declared *swarm.ServiceSpec, next *api.ServiceSpec, current *api.Service) string {
 	choseOrder := cmp.Or(declared.UpdateConfig, &swarm.UpdateConfig{}).Order != ""
-	chosePreset := cmp.Or(next.Annotations.Labels[preset.Label], k.clusterLabels()[preset.Label]) != "" // or none
+	chosePreset := cmp.Or(next.Annotations.Labels[policy.Label], k.clusterLabels()[policy.Label]) != "" // or none
 	if r := next.GetReplicated(); current == nil || choseOrder || chosePreset || r != nil && r.Replicas != 1 {
 		return ""
 	}
@@ -30,13 +29,13 @@ func (k *Checker) GapWarning(declared *swarm.ServiceSpec, next *api.ServiceSpec,
 	if d.Order != traits.StopFirst || d.Overlap != traits.Freely || d.Lifetime.IsJob() || k.runningTasks(current) != 1 {
 		return ""
 	}
-	return gapText(next) + ". To avoid that, choose the preset" + howFor(next, remedy.Preset.To(preset.Production))
+	return gapText(next) + ". To avoid that, choose the preset" + howFor(next, remedy.Preset.To(policy.Production))
 }
 
-// GuessedGapWarning names the setting that avoids the gap, if the preset stops the only task of a service first on a
+// GuessedGapWarning names the setting that avoids the gap, if satld stops the only task of a service first on a
 // guess: that it has no clients, or that its unnamed volumes have data. Otherwise it returns "".
 func (k *Checker) GuessedGapWarning(next *api.ServiceSpec, current *api.Service) string {
-	if current == nil || !facts.Filled(next.Annotations.Labels).Has(facts.UpdateOrder) {
+	if current == nil || !policy.Of(next.Annotations.Labels).Derived.Has(policy.UpdateOrder) {
 		return ""
 	}
 	identified := k.identified(next, current)

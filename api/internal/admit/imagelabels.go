@@ -15,7 +15,7 @@ import (
 	"satld/internal/host/platform"
 	"satld/internal/model/advisory"
 	"satld/internal/model/dockerlabel"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/remedy"
 	"satld/jail"
 )
@@ -32,7 +32,7 @@ func probeHint(spec *swarm.ServiceSpec, image v1.Config) string {
 	if probe == nil {
 		return portHint(spec)
 	}
-	if preset.In(spec.Labels) && probeSpec(spec).UsesImageCommand() {
+	if policy.Of(spec.Labels).Probe.ImageLabel && probeSpec(spec).UsesImageCommand() {
 		return fmt.Sprintf("; its image's label %s feeds only the status and updates, and suggests this probe for the traffic%s", advisory.Label, how(spec, probe...))
 	}
 	return fmt.Sprintf("; its image's label %s suggests this probe%s", advisory.Label, how(spec, probe...))

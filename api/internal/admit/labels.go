@@ -25,8 +25,8 @@ import (
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
+	"satld/internal/model/policy"
 	"satld/internal/model/portaddr"
-	"satld/internal/model/preset"
 	"satld/internal/model/restart"
 	"satld/internal/model/taskopts"
 	"satld/internal/model/traits"
@@ -46,17 +46,17 @@ const jailPrefix = "satl.jail."
 
 // ownPrefixes are the prefixes of satld's labels. Unknown labels with such a prefix
 // are refused.
-var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.bind.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", orchestrator.LabelOverdue, jobrun.LabelTimeout, restart.LabelMaxDelay, restart.LabelResetAfter, platform.ImageLabel, jailPrefix, preset.Label, taskopts.Label, volumeapi.LabelShared}
+var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.bind.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", orchestrator.LabelOverdue, jobrun.LabelTimeout, restart.LabelMaxDelay, restart.LabelResetAfter, platform.ImageLabel, jailPrefix, policy.Label, taskopts.Label, volumeapi.LabelShared}
 
 // serviceLabels maps each label of services to a function that returns what is wrong
 // with its value ("must be ..."), or "". Packages healthcheck and jail check the labels
 // of containers.
 var serviceLabels = map[string]func(value string) string{
-	preset.Label:                        oneOf(preset.Production, preset.None),
+	policy.Label:                        oneOf(policy.Production, policy.None),
 	taskopts.LabelIgnored:               checkedTogether,
 	volumeapi.LabelShared:               checkBoolean,
 	facts.Label:                         checkedTogether,
-	facts.LabelFilled:                   checkedTogether,
+	policy.LabelDerived:                 checkedTogether,
 	healthcheck.LabelNotReady:           checkBoolean,
 	swarmspec.LabelNameVIP:              checkBoolean,
 	healthcheck.LabelFailOpen:           checkBoolean,

@@ -16,7 +16,7 @@ import (
 	"satld/cluster/objects"
 	"satld/healthcheck"
 	"satld/internal/model/facts"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
@@ -52,12 +52,12 @@ func (k *Checker) clusterLabels() (labels map[string]string) {
 }
 
 func (t presetTarget) wanted() bool {
-	return cmp.Or(t.Labels[preset.Label], t.cluster[preset.Label]) == preset.Production
+	return cmp.Or(t.Labels[policy.Label], t.cluster[policy.Label]) == policy.Production
 }
 
 // hadPreset reports whether the stored spec has all defaults of the preset.
 func (t presetTarget) hadPreset() bool {
-	return t.current != nil && preset.In(t.current.Spec.Annotations.Labels)
+	return t.current != nil && policy.Of(t.current.Spec.Annotations.Labels).Level == policy.Full
 }
 
 func (t presetTarget) apply() (warnings []string) {
@@ -73,7 +73,7 @@ func (t presetTarget) apply() (warnings []string) {
 	}
 	complete := t.wanted() && t.mayReplaceTasks()
 	if complete {
-		putLabel(&t.Labels, preset.Label, preset.Production)
+		putLabel(&t.Labels, policy.Label, policy.Production)
 	}
 	applies := t.wanted() && !hasJobMode(t.ServiceSpec)
 	record.OneByOne = applies && (record.OneByOne || t.asksOneByOne(record))
@@ -82,7 +82,7 @@ func (t presetTarget) apply() (warnings []string) {
 	if applies {
 		record.Filled = t.fill(complete)
 	}
-	beginsToOverlap := (record.Unset & record.Filled).Has(facts.UpdateOrder)
+	beginsToOverlap := (record.Unset & record.Filled).Has(policy.UpdateOrder)
 	if touched || applies {
 		record.Unset = t.unsetChoices()
 	}
@@ -126,21 +126,21 @@ func (t presetTarget) storedSpec() *api.ServiceSpec {
 }
 
 // unsetChoices returns facts.Record.Unset.
-func (t presetTarget) unsetChoices() (unset facts.Settings) {
+func (t presetTarget) unsetChoices() (unset policy.Settings) {
 	if u := t.UpdateConfig; u != nil && u.Order == "" {
-		unset |= facts.UpdateOrder
+		unset |= policy.UpdateOrder
 	}
 	if u := t.UpdateConfig; u != nil && u.FailureAction == "" {
-		unset |= facts.FailureAction
+		unset |= policy.FailureAction
 	}
 	if r := t.RollbackConfig; r != nil && r.Order == "" {
-		unset |= facts.RollbackOrder
+		unset |= policy.RollbackOrder
 	}
 	return unset
 }
 
 // fill writes the defaults that apply, and returns them. Those of the tasks need complete.
-func (t presetTarget) fill(complete bool) (filled facts.Settings) {
+func (t presetTarget) fill(complete bool) (filled policy.Settings) {
 	for _, d := range presetDefaults {
 		if d.ofTasks && !complete {
 			continue
@@ -173,7 +173,7 @@ func (t presetTarget) removeFilled(record facts.Record) {
 // mayReplaceTasks reports whether the preset may change the tasks' template. The cluster's preset restarts nothing,
 // so it waits for an update that replaces the tasks anyway.
 func (t presetTarget) mayReplaceTasks() bool {
-	if t.current == nil || preset.In(t.Labels) || t.hadPreset() {
+	if t.current == nil || policy.Of(t.Labels).Level == policy.Full || t.hadPreset() {
 		return true
 	}
 	if t.TaskTemplate.ForceUpdate != t.current.Spec.Task.ForceUpdate {

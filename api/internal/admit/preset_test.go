@@ -9,16 +9,15 @@ import (
 	"strings"
 	"testing"
 
+	"satld/internal/model/policy"
+
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/daemon/cluster/convert"
 	"github.com/moby/swarmkit/v2/api"
-
-	"satld/internal/model/facts"
-	"satld/internal/model/preset"
 )
 
-var production = map[string]string{preset.Label: preset.Production}
+var production = map[string]string{policy.Label: policy.Production}
 
 // presetSpec returns a service with further fields of its container and of itself, as JSON.
 func presetSpec(t *testing.T, container, service string) *swarm.ServiceSpec {
@@ -73,8 +72,8 @@ func TestPresetFillsWhatIsUnset(t *testing.T) {
 		service, shown := storeWithPreset(t, presetSpec(t, c.container, c.service), nil, production)
 		for want, names := range map[bool]string{true: c.has, false: c.lacks} {
 			for name := range strings.FieldsSeq(names) {
-				if slices.Contains(strings.Split(shown.Labels[facts.LabelFilled], ","), name) != want {
-					t.Errorf("%s %s: filled %q; want %s: %t", c.container, c.service, shown.Labels[facts.LabelFilled], name, want)
+				if slices.Contains(strings.Split(shown.Labels[policy.LabelDerived], ","), name) != want {
+					t.Errorf("%s %s: filled %q; want %s: %t", c.container, c.service, shown.Labels[policy.LabelDerived], name, want)
 				}
 			}
 		}
@@ -87,10 +86,10 @@ func TestPresetFillsWhatIsUnset(t *testing.T) {
 }
 
 func TestPresetLeavesTheClustersVirtualIP(t *testing.T) {
-	cluster := map[string]string{preset.Label: preset.Production, "satl.dns.vip": "true"}
+	cluster := map[string]string{policy.Label: policy.Production, "satl.dns.vip": "true"}
 	for container, want := range map[string]bool{"": false, presetVolume: true} {
-		if _, shown := storeWithPreset(t, presetSpec(t, container, ""), nil, cluster); facts.Filled(shown.Labels).Has(facts.NameVIP) != want {
-			t.Errorf("%s: filled %q", container, shown.Labels[facts.LabelFilled])
+		if _, shown := storeWithPreset(t, presetSpec(t, container, ""), nil, cluster); policy.Of(shown.Labels).Derived.Has(policy.NameVIP) != want {
+			t.Errorf("%s: filled %q", container, shown.Labels[policy.LabelDerived])
 		}
 	}
 }
@@ -100,7 +99,7 @@ func TestPresetFollowsUpdates(t *testing.T) {
 	shown.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeVolume, Source: "data", Target: "/data"}}
 	shown.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionNone}
 	service, shown = storeWithPreset(t, shown, service, nil)
-	if startsFirst(shown.UpdateConfig) || startsFirst(shown.RollbackConfig) || !facts.Filled(shown.Labels).Has(facts.ReplaceAfter) {
+	if startsFirst(shown.UpdateConfig) || startsFirst(shown.RollbackConfig) || !policy.Of(shown.Labels).Derived.Has(policy.ReplaceAfter) {
 		t.Errorf("with a volume: %v", &service.Spec)
 	}
 
@@ -110,7 +109,7 @@ func TestPresetFollowsUpdates(t *testing.T) {
 		t.Errorf("scaling replaces the tasks: %v", &scaled.Spec)
 	}
 
-	shown.Labels[preset.Label] = preset.None
+	shown.Labels[policy.Label] = policy.None
 	if _, shown = storeWithPreset(t, shown, scaled, production); len(shown.Labels) != 1 || len(shown.TaskTemplate.ContainerSpec.Labels) != 0 {
 		t.Errorf("without the preset: %v, %v", shown.Labels, shown.TaskTemplate.ContainerSpec.Labels)
 	}
@@ -131,7 +130,7 @@ func TestPresetOfClusterRestartsNothing(t *testing.T) {
 		t.Errorf("an update of something else: %v", &service.Spec)
 	}
 	shown.TaskTemplate.ContainerSpec.Image = "app:2"
-	if _, shown = storeWithPreset(t, shown, service, production); !preset.In(shown.Labels) || !facts.Filled(shown.Labels).Has(facts.StartLimit) {
+	if _, shown = storeWithPreset(t, shown, service, production); !policy.Of(shown.Labels).Probe.ShortTimes || !policy.Of(shown.Labels).Derived.Has(policy.StartLimit) {
 		t.Errorf("with a new image: %v", shown.Labels)
 	}
 }

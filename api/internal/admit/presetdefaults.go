@@ -10,8 +10,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/healthcheck"
-	"satld/internal/model/facts"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/restart"
 	"satld/internal/model/traits"
 	"satld/swarmspec"
@@ -27,26 +26,26 @@ const (
 
 // presetDefault is a setting that the preset fills in.
 type presetDefault struct {
-	name    facts.Settings
+	name    policy.Settings
 	applies func(presetTarget) bool
 	setting
 }
 
 // presetDefaults is the table of docs/reference/health/preset.md.
 var presetDefaults = []presetDefault{
-	{facts.Eject, clusterAllows(healthcheck.LabelEject), serviceLabel(healthcheck.LabelEject, "true")},
-	{facts.NameVIP, presetTarget.wantsVirtualIP, serviceLabel(swarmspec.LabelNameVIP, "true")},
-	{facts.MaxDelay, always, serviceLabel(restart.LabelMaxDelay, "1m")},
-	{facts.UpdateOrder, presetTarget.mayOverlap, choice(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).Order }, swarm.UpdateOrderStartFirst, swarm.UpdateOrderStopFirst)},
-	{facts.FailureAction, always, choice(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).FailureAction }, swarm.UpdateFailureActionRollback, swarm.UpdateFailureActionPause)},
-	{facts.UpdateMonitor, always, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.UpdateConfig).Monitor }, presetMonitor)},
-	{facts.RollbackOrder, presetTarget.updatesStartFirst, choice(func(s *swarm.ServiceSpec) *string { return &rollout(&s.RollbackConfig).Order }, swarm.UpdateOrderStartFirst, swarm.UpdateOrderStopFirst)},
-	{facts.RollbackMonitor, presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.RollbackConfig).Monitor }, presetMonitor)},
-	{facts.Inherit, presetTarget.lacksProbe, probeLabel(healthcheck.LabelInherit, "auto")},
-	{facts.Recovery, presetTarget.recoversData, probeLabel(labelStartLimit, preset.RecoveryLimit)},
-	{facts.StartLimit, presetTarget.replacesByCount, probeLabel(labelStartLimit, "5m")},
-	{facts.ReadyStartLimit, presetTarget.hasOnlyReadiness, probeLabel(healthcheck.ReadyPrefix+"start-limit", "5m")},
-	{facts.ReplaceAfter, presetTarget.isSoleWithData, probeLabel(labelReplaceAfter, "5m")},
+	{policy.Eject, clusterAllows(healthcheck.LabelEject), serviceLabel(healthcheck.LabelEject, "true")},
+	{policy.NameVIP, presetTarget.wantsVirtualIP, serviceLabel(swarmspec.LabelNameVIP, "true")},
+	{policy.MaxDelay, always, serviceLabel(restart.LabelMaxDelay, "1m")},
+	{policy.UpdateOrder, presetTarget.mayOverlap, choice(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).Order }, swarm.UpdateOrderStartFirst, swarm.UpdateOrderStopFirst)},
+	{policy.FailureAction, always, choice(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).FailureAction }, swarm.UpdateFailureActionRollback, swarm.UpdateFailureActionPause)},
+	{policy.UpdateMonitor, always, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.UpdateConfig).Monitor }, presetMonitor)},
+	{policy.RollbackOrder, presetTarget.updatesStartFirst, choice(func(s *swarm.ServiceSpec) *string { return &rollout(&s.RollbackConfig).Order }, swarm.UpdateOrderStartFirst, swarm.UpdateOrderStopFirst)},
+	{policy.RollbackMonitor, presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.RollbackConfig).Monitor }, presetMonitor)},
+	{policy.Inherit, presetTarget.lacksProbe, probeLabel(healthcheck.LabelInherit, "auto")},
+	{policy.Recovery, presetTarget.recoversData, probeLabel(labelStartLimit, policy.RecoveryLimit)},
+	{policy.StartLimit, presetTarget.replacesByCount, probeLabel(labelStartLimit, "5m")},
+	{policy.ReadyStartLimit, presetTarget.hasOnlyReadiness, probeLabel(healthcheck.ReadyPrefix+"start-limit", "5m")},
+	{policy.ReplaceAfter, presetTarget.isSoleWithData, probeLabel(labelReplaceAfter, "5m")},
 }
 
 // setting is one value in a spec.
@@ -180,7 +179,7 @@ func (t presetTarget) recoversData() bool {
 		return false
 	}
 	// The choice of start-first alone must not replace the tasks, which would run two of them on the data.
-	recovered := t.hadPreset() && t.keepsMounts() && facts.Filled(t.current.Spec.Annotations.Labels).Has(facts.Recovery)
+	recovered := t.hadPreset() && t.keepsMounts() && policy.Of(t.current.Spec.Annotations.Labels).Derived.Has(policy.Recovery)
 	return recovered || !t.updatesStartFirst()
 }
 
@@ -189,7 +188,7 @@ func (t presetTarget) isSoleWithData() bool {
 		return false
 	}
 	if t.hadPreset() && t.keepsMounts() { // scaling must not replace tasks
-		had := facts.Filled(t.current.Spec.Annotations.Labels).Has(facts.ReplaceAfter)
+		had := policy.Of(t.current.Spec.Annotations.Labels).Derived.Has(policy.ReplaceAfter)
 		if had || t.keepsProbeLabels() {
 			return had
 		}

@@ -14,7 +14,7 @@ import (
 	"satld/cluster"
 	"satld/cluster/swarmops"
 	"satld/healthcheck"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/store/limits"
 	"satld/internal/util/fault"
 	"satld/swarmspec"
@@ -98,7 +98,7 @@ func Availability(a swarm.NodeAvailability) (api.NodeSpec_Availability, error) {
 // means that the client did not change the setting.
 func Swarm(spec, current *swarm.Spec) error {
 	spec.Name = cmp.Or(spec.Name, current.Name)
-	for _, label := range []string{swarmspec.LabelNameVIP, healthcheck.LabelEject, preset.Label} {
+	for _, label := range []string{swarmspec.LabelNameVIP, healthcheck.LabelEject, policy.Label} {
 		value, set := spec.Labels[label]
 		if wrong := serviceLabels[label](value); set && wrong != "" {
 			return fault.Invalid("label %s %s", label, wrong)

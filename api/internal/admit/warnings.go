@@ -15,6 +15,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/facts"
 	"satld/internal/model/fixedaddr"
+	"satld/internal/model/policy"
 	"satld/internal/model/remedy"
 	"satld/internal/model/restart"
 	"satld/internal/model/traits"
@@ -36,10 +37,10 @@ func specWarnings(spec *swarm.ServiceSpec, probe healthcheck.Policy) []string {
 		}
 	}
 	if probe.Probed {
-		if !facts.Filled(spec.Labels).Has(facts.UpdateMonitor) {
+		if !policy.Of(spec.Labels).Derived.Has(policy.UpdateMonitor) {
 			note(monitorWarning(spec, "update", remedy.UpdateMonitor, spec.UpdateConfig, probe.Settings))
 		}
-		if !facts.Filled(spec.Labels).Has(facts.RollbackMonitor) {
+		if !policy.Of(spec.Labels).Derived.Has(policy.RollbackMonitor) {
 			note(monitorWarning(spec, "rollback", remedy.RollbackMonitor, spec.RollbackConfig, probe.Settings))
 		}
 		note(startWarning(spec, probe.Settings))

@@ -16,7 +16,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/liveness"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/progress"
 	"satld/internal/model/taskstate"
 )
@@ -91,15 +91,15 @@ func TestProgressBarWaitsForTheProof(t *testing.T) {
 		rollout taskstate.Rollout
 		want    swarm.TaskState
 	}{
-		{preset.Production, api.UpdateStatus_UPDATING, unproven, swarm.TaskStateStarting},
-		{preset.Production, api.UpdateStatus_UPDATING, proven, swarm.TaskStateRunning},
-		{preset.Production, api.UpdateStatus_COMPLETED, unproven, swarm.TaskStateRunning},
-		{preset.None, api.UpdateStatus_UPDATING, unproven, swarm.TaskStateRunning},
+		{policy.Production, api.UpdateStatus_UPDATING, unproven, swarm.TaskStateStarting},
+		{policy.Production, api.UpdateStatus_UPDATING, proven, swarm.TaskStateRunning},
+		{policy.Production, api.UpdateStatus_COMPLETED, unproven, swarm.TaskStateRunning},
+		{policy.None, api.UpdateStatus_UPDATING, unproven, swarm.TaskStateRunning},
 	} {
 		f.cluster.update(t, func(tx store.Tx) error {
 			service, task := store.GetService(tx, web), store.GetTask(tx, web[:20]+"1")
 			service.UpdateStatus = &api.UpdateStatus{State: c.update}
-			task.ServiceAnnotations.Labels = map[string]string{preset.Label: c.preset}
+			task.ServiceAnnotations.Labels = map[string]string{policy.Label: c.preset}
 			taskstate.Update(task, func(s *taskstate.State) { s.Rollout = c.rollout })
 			return errors.Join(store.UpdateService(tx, service), store.UpdateTask(tx, task))
 		})

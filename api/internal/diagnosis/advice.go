@@ -36,7 +36,7 @@ func (in Input) insteadOfCommand(c remedy.Change) remedy.Change {
 	if hc := spec.Healthcheck; hc != nil && len(hc.Test) > 0 {
 		c.Replaces = append(c.Replaces, remedy.ProbeCommand.String())
 	}
-	if spec.Labels[healthcheck.LabelInherit] == "true" { // satl and the preset write other values
+	if spec.Labels[healthcheck.LabelInherit] == "true" { // satl and satld write other values
 		c.Replaces = append(c.Replaces, remedy.ProbeInherit.String())
 	}
 	return c

@@ -13,14 +13,14 @@ import (
 	"satld/api/satl"
 	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 )
 
 func TestIdle(t *testing.T) {
 	cron := func(w *world) {
 		w.job()
 		w.Service.JobStatus.LastExecution = stamp(1)
-		w.Service.Spec.Annotations.Labels = map[string]string{jobrun.LabelSchedule: "0 3 * * *", preset.Label: preset.Production}
+		w.Service.Spec.Annotations.Labels = map[string]string{jobrun.LabelSchedule: "0 3 * * *", policy.Label: policy.Production}
 	}
 	for name, c := range map[string]struct {
 		make func(*world)

@@ -10,7 +10,7 @@ import (
 
 	"satld/api/satl"
 	"satld/internal/model/condition"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
@@ -35,11 +35,11 @@ func (in Input) overloaded(t *api.Task) *satl.Problem {
 	return p
 }
 
-// slowAlone reports whether the preset keeps a task running, but withdrawn, beside one that passes in time.
+// slowAlone reports whether its policy keeps a task running, but withdrawn, beside one that passes in time.
 func (in Input) slowAlone(t *api.Task) bool {
 	withdrawn := t.Status.State == api.TaskStateRunning && condition.Of(t).Unhealthy()
 	calm := func(o *api.Task) bool { return in.serves(o) && condition.Of(o).Overload == condition.NoOverload }
-	return withdrawn && preset.In(t.ServiceAnnotations.Labels) && slices.ContainsFunc(in.Tasks, calm)
+	return withdrawn && policy.Of(t.ServiceAnnotations.Labels).Probe.WeighsLoad && slices.ContainsFunc(in.Tasks, calm)
 }
 
 // starved reports whether the node of a task has no CPU for it, or for another running task of its service.
@@ -84,10 +84,10 @@ func (in Input) latePasses() (evidence []string) {
 
 // suggestPreset returns a space and the advice for a task that may be busy, or "" if it has the preset.
 func (in Input) suggestPreset(t *api.Task) string {
-	if preset.In(t.ServiceAnnotations.Labels) {
+	if policy.Of(t.ServiceAnnotations.Labels).Probe.WeighsLoad {
 		return ""
 	}
-	return " To keep satld from replacing busy tasks, give it the preset" + in.how(remedy.Preset.To(preset.Production))
+	return " To keep satld from replacing busy tasks, give it the preset" + in.how(remedy.Preset.To(policy.Production))
 }
 
 // addCapacity returns the advice for a service that has too little.

@@ -11,7 +11,7 @@ import (
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
 	"satld/internal/model/condition"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 )
 
 func TestAdviceForSlowProbes(t *testing.T) {
@@ -38,7 +38,7 @@ func TestAdviceForSlowProbes(t *testing.T) {
 		w := newWorld()
 		w.command("CMD", "check")
 		if c.preset {
-			w.Service.Spec.Annotations.Labels = map[string]string{preset.Label: preset.Production}
+			w.Service.Spec.Annotations.Labels = map[string]string{policy.Label: policy.Production}
 		}
 		if c.second {
 			w.second()

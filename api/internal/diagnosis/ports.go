@@ -16,7 +16,7 @@ import (
 	"satld/cluster/objects"
 	"satld/internal/host/platform"
 	"satld/internal/model/condition"
-	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
@@ -65,8 +65,8 @@ func (in Input) closedPorts(t *api.Task) trouble {
 		limit = wrongAddressLimit
 	}
 	end := since.Add(limit)
-	// The preset's start limit is a guess, and a task that has passed its probe and listens elsewhere has refuted it.
-	guessed := facts.Filled(t.ServiceAnnotations.Labels).Has(facts.StartLimit | facts.Recovery | facts.ReadyStartLimit)
+	// A derived start limit is a guess, and a task that has passed its probe and listens elsewhere has refuted it.
+	guessed := policy.Of(t.ServiceAnnotations.Labels).Derived.Has(policy.StartLimit | policy.Recovery | policy.ReadyStartLimit)
 	if !guessed || len(r.Instead) == 0 {
 		end = loop.Later(end, task.StartedAt(t).Add(declaredStart(t)))
 	}

@@ -11,7 +11,7 @@ import (
 
 	"satld/internal/host/platform"
 	"satld/internal/model/condition"
-	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/portclaims"
 	"satld/swarmspec"
@@ -87,17 +87,17 @@ func TestPublishedPorts(t *testing.T) {
 
 func TestWrongPortDoesNotGetThePresetsTimeToStart(t *testing.T) {
 	for name, c := range map[string]struct {
-		filled  facts.Settings
+		filled  policy.Settings
 		instead []uint16
 		broken  bool
 	}{
-		"it listens elsewhere":   {facts.StartLimit, []uint16{3000}, true},
-		"it listens nowhere":     {facts.StartLimit, nil, false},
+		"it listens elsewhere":   {policy.StartLimit, []uint16{3000}, true},
+		"it listens nowhere":     {policy.StartLimit, nil, false},
 		"the user's start limit": {0, []uint16{3000}, false},
 	} {
 		w := newWorld()
 		task := w.task(api.TaskStateRunning, 3, 0)
-		task.ServiceAnnotations.Labels = map[string]string{facts.LabelFilled: c.filled.String()}
+		task.ServiceAnnotations.Labels = map[string]string{policy.LabelDerived: c.filled.String()}
 		task.Spec.GetContainer().Labels = map[string]string{"satl.health.tcp": "3000", "satl.health.start-limit": "5m"}
 		closed(task, condition.Ports{Closed: []condition.ClosedPort{to80}, Instead: c.instead})
 		if d := w.after(2 * time.Minute); d.State.Broken() != c.broken {

@@ -203,7 +203,7 @@ func (f failingProbe) explainTimeout(p *satl.Problem) {
 	}
 	p.Advice += f.longerStart()
 	if advice := f.in.suggestPreset(f.task); advice != "" && f.Kind == healthcheck.Exec && f.hasPassed() {
-		// Without the preset, no late probe reports whether it is only busy.
+		// Unless its load is weighed, no late probe reports whether it is only busy.
 		p.Advice += " It has passed before, so load may be the reason." + advice
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 	"satld/internal/model/condition"
 	"satld/internal/model/liveness"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/progress"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
@@ -29,7 +29,7 @@ const (
 	// promotion, but not for an operator who has withdrawn a task.
 	waiter
 	// progressBar is the docker CLI's waiter, which ends when the tasks have run for the monitor time, whatever
-	// becomes of the update. With the preset it must also wait for their proof. It then ends with the update.
+	// becomes of the update. If the release must prove itself, it also waits for that. It then ends with the update.
 	progressBar
 )
 
@@ -103,9 +103,9 @@ func (v taskView) state(t *api.Task) api.TaskState {
 	return c.DockerState(t, v.served[t.ServiceID])
 }
 
-// awaitsProof reports whether an update with the preset has yet to prove a task.
+// awaitsProof reports whether an update has yet to prove a task.
 func (v taskView) awaitsProof(t *api.Task) (awaits bool) {
-	if own := taskstate.Of(t).Rollout; !own.Unproven() || own.Canary != taskstate.NoCanary || !preset.In(t.ServiceAnnotations.Labels) {
+	if own := taskstate.Of(t).Rollout; !own.Unproven() || own.Canary != taskstate.NoCanary || !policy.Of(t.ServiceAnnotations.Labels).Rollout.Proves {
 		return false
 	}
 	v.store.View(func(tx store.ReadTx) {

@@ -14,7 +14,7 @@ import (
 
 	"satld/internal/model/depends"
 	"satld/internal/model/facts"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 )
 
 // Docker's defaults.
@@ -26,7 +26,7 @@ const (
 // allowStart tells the daemon to give a healthcheck as much time as Docker does. deployed is the service's current spec, or nil.
 func allowStart(spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec) {
 	hc := spec.TaskTemplate.ContainerSpec.Healthcheck
-	if hc == nil || len(hc.Test) < 2 || preset.In(spec.Labels) {
+	if hc == nil || len(hc.Test) < 2 || policy.Of(spec.Labels).Probe.ShortTimes {
 		return
 	}
 	facts.MarkDockerTimes(spec)
@@ -47,7 +47,7 @@ func allowStart(spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec) {
 func warnOfProbeDefaults(name string, spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec) {
 	hc := spec.TaskTemplate.ContainerSpec.Healthcheck
 	published := spec.EndpointSpec != nil && len(spec.EndpointSpec.Ports) > 0
-	if !published || deployed != nil || preset.In(spec.Labels) {
+	if !published || deployed != nil || policy.Of(spec.Labels).Probe.ShortTimes {
 		return
 	}
 	if hc == nil || len(hc.Test) < 2 {
@@ -64,8 +64,8 @@ const labelInherit = "satl.health.inherit"
 // keepPresetTimes gives an inherited probe the times of the preset instead of Docker's, if the service has these or is to get them.
 func keepPresetTimes(spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec) {
 	labels := spec.TaskTemplate.ContainerSpec.Labels
-	hasThem := deployed != nil && deployed.Labels[labelInherit] == "auto" && spec.Labels[preset.Label] == ""
-	if labels[labelInherit] == "docker" && (hasThem || preset.In(spec.Labels)) {
+	hasThem := deployed != nil && deployed.Labels[labelInherit] == "auto" && spec.Labels[policy.Label] == ""
+	if labels[labelInherit] == "docker" && (hasThem || policy.Of(spec.Labels).Probe.ShortTimes) {
 		labels[labelInherit] = "auto"
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"satld/internal/model/advisory"
 )
 
-// AdvisoryCheck returns the check that the health label of a task's image names, which only the preset makes. It is zero
+// AdvisoryCheck returns the check that the health label of a task's image names, for policy.Probe.ImageLabel. It is zero
 // if the user or the image has a probe, or the user wants none.
 func (r Record) AdvisoryCheck() advisory.Check {
 	if !r.ImageProbe || r.Probing().Probed || r.Config.Labels[healthcheck.LabelPrefix+"profile"] == healthcheck.Off.String() {

@@ -21,7 +21,7 @@ func TestPresetBackoffWithoutLeader(t *testing.T) {
 		r.Alone.Inherited = restart.Tally{Count: 3, InRow: 3}
 		r.Alone.Policy = &restart.Policy{
 			Condition: api.RestartOnAny, Delay: restart.DefaultDelay,
-			Backoff: restart.Backoff{Max: time.Minute, ResetAfter: time.Hour}, PresetBackoff: c.preset,
+			Backoff: restart.Backoff{Max: time.Minute, ResetAfter: time.Hour}, DerivedBackoff: c.preset,
 		}
 		planned := r.PlanAlone(now)
 		if delay := r.RestartAt.Sub(now); !planned || (delay > restart.DefaultDelay) != c.slowed {

@@ -12,7 +12,7 @@ import (
 	"satld/traffic/redirect"
 )
 
-// This file says which pools a task with the preset may join, by the evidence of its judge.
+// This file says which pools a task with watched sockets may join, by the evidence of its judge.
 
 // ProbedPorts returns the TCP ports that are open while the task's probes pass.
 func (r Record) ProbedPorts() (ports []uint16) {
@@ -35,7 +35,7 @@ func (r Record) HasUnprobedPort() bool {
 
 // ClosedPools returns condition.Standing.Closed.
 func (r Record) ClosedPools() (closed condition.Closed) {
-	if !r.Preset || r.TaskID == "" {
+	if !r.Rules().Traffic.WatchesSockets || r.TaskID == "" {
 		return closed
 	}
 	if closed = r.Closed.Set(); r.Sockets == taskhealth.SocketsUnseen && r.HasUnprobedPort() {
@@ -56,5 +56,7 @@ func (r Record) TakesOver() (containerID string) {
 	return swarmspec.ContainerID(r.Replaces)
 }
 
-// MayBeCold reports whether a rollout with the preset has just brought the task, and may be about to bring more.
-func (r Record) MayBeCold() bool { return r.AwaitsProof() || r.Preset && r.Replaces != "" }
+// MayBeCold reports whether a rollout that proves its release has just brought the task, and may be about to bring more.
+func (r Record) MayBeCold() bool {
+	return r.AwaitsProof() || r.Rules().Rollout.Proves && r.Replaces != ""
+}

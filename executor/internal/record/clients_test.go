@@ -10,12 +10,13 @@ import (
 
 	"satld/healthcheck/taskhealth"
 	"satld/internal/model/condition"
+	"satld/internal/model/policy"
 	"satld/traffic/redirect"
 )
 
 // successor returns the record of a new task with the preset that has just begun to serve.
 func successor(changes ...func(*Record)) Record {
-	r := Record{TaskID: "new", State: Running, Phase: PhaseServing, Preset: true, InRollout: true, Replaces: "old", Config: &container.Config{}}
+	r := Record{TaskID: "new", State: Running, Phase: PhaseServing, Level: policy.Full, InRollout: true, Replaces: "old", Config: &container.Config{}}
 	for _, change := range changes {
 		change(&r)
 	}
@@ -47,7 +48,7 @@ func TestClosedPools(t *testing.T) {
 		"a closed port":           {changes: changes{published, closed}, closed: condition.AllPools},
 		"sockets that are hidden": {changes: changes{published, func(r *Record) { r.Sockets = taskhealth.SocketsUnreadable }}},
 		"closed outside rollouts": {changes: changes{published, closed, func(r *Record) { r.InRollout = false }}, closed: condition.AllPorts},
-		"without the preset":      {changes: changes{published, closed, func(r *Record) { r.Preset = false }}},
+		"without the preset":      {changes: changes{published, closed, func(r *Record) { r.Level = policy.Specification }}},
 	} {
 		if extent := successor(c.changes...).ClosedPools().Extent; extent != c.closed {
 			t.Errorf("%s: extent %d", name, extent)

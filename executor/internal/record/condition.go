@@ -60,7 +60,7 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 		c.Stalled = c.Unhealthy() && r.Load == condition.Stalled
 	}
 	c.Waived, c.Lasted = r.Live.Waived, r.Alone.Lasted
-	if r.Preset {
+	if r.Rules().Probe.ImageLabel {
 		c.Advisory = r.AdvisoryState()
 	}
 	c.NoListener = r.NoListener // also during its stop, so that the order of its replacement stays
@@ -76,14 +76,14 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 	if c.Stop == condition.Live || c.Health == condition.Replaceable {
 		c.Overload = r.Overload
 	}
-	if r.Preset && c.Cause == condition.Unhealthy {
+	if r.Rules().Probe.WeighsLoad && c.Cause == condition.Unhealthy {
 		c.Stalled = r.Load == condition.Stalled // for the restart delay
 	}
 	return c
 }
 
-// AwaitsProof reports whether the task has the preset, and has yet to prove its release.
-func (r Record) AwaitsProof() bool { return r.Preset && r.InRollout }
+// AwaitsProof reports whether the task has yet to prove its release.
+func (r Record) AwaitsProof() bool { return r.Rules().Rollout.Proves && r.InRollout }
 
 // addProof adds what only the task's rollout needs to know. Other tasks save these writes to the store.
 func (r Record) addProof(c *condition.Condition) {

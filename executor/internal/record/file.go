@@ -17,6 +17,7 @@ import (
 	"satld/executor/internal/mounts"
 	"satld/internal/host/atomicfile"
 	"satld/internal/host/unreadable"
+	"satld/internal/model/policy"
 )
 
 // recordVersion is raised when older daemons can no longer read the record.
@@ -118,12 +119,16 @@ func readRecord(path, id string) (r Record, err error) {
 	if err != nil {
 		return Record{}, fmt.Errorf("read record of container %s: %w", id, err)
 	}
-	var flags phaseFlags // in records of older daemons
-	if err := cmp.Or(json.Unmarshal(data, &r), json.Unmarshal(data, &flags)); err != nil {
+	var flags phaseFlags          // in records of older daemons
+	var old struct{ Preset bool } // likewise
+	if err := cmp.Or(json.Unmarshal(data, &r), json.Unmarshal(data, &flags), json.Unmarshal(data, &old)); err != nil {
 		return Record{}, fmt.Errorf("read record %s: %w: %w", path, errDamaged, err)
 	}
 	if flags != (phaseFlags{}) {
 		r.Phase, r.Reason = flags.phase()
+	}
+	if old.Preset {
+		r.Level = policy.Full
 	}
 	if r.Mounts == nil && r.HostConfig != nil {
 		r.Mounts = mounts.Recorded(r.HostConfig)

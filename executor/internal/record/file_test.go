@@ -19,6 +19,7 @@ import (
 	"satld/healthcheck/taskhealth"
 	"satld/internal/model/advisory"
 	"satld/internal/model/condition"
+	"satld/internal/model/policy"
 )
 
 // shown formats mounts for comparison: "volume data /data rw z".
@@ -82,6 +83,19 @@ func TestOldNetworks(t *testing.T) {
 	}
 	if err != nil || damage != nil || !reflect.DeepEqual(r.Endpoints, want) {
 		t.Errorf("got %+v, %v, %v; want %+v", r.Endpoints, damage, err, want)
+	}
+}
+
+// Records of 0.7.0 only say whether the task has the preset.
+func TestOldLevel(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "record.json")
+	for stored, want := range map[string]policy.Level{`"Preset":true`: policy.Full, `"Preset":false`: policy.Specification} {
+		if err := os.WriteFile(path, []byte(`{"Version":1,"ID":"c1",`+stored+`}`), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if r, err := readRecord(path, "c1"); err != nil || r.Level != want {
+			t.Errorf("%s: got level %v, %v; want %v", stored, r.Level, err, want)
+		}
 	}
 }
 

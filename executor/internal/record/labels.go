@@ -12,7 +12,7 @@ import (
 	"satld/internal/model/depends"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/facts"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/replica"
 	"satld/internal/model/restart"
 	"satld/internal/model/taskstate"
@@ -65,7 +65,7 @@ func (r *Record) SetServiceLabels(labels map[string]string) error {
 	r.Eject, r.KeepConnections = labels[healthcheck.LabelEject] == "true", labels[healthcheck.LabelKeepConnections] == "true"
 	r.SetEjection(r.Ejection)
 	r.FollowsApp = labels[healthcheck.LabelAppHealth] == "true"
-	r.Preset = preset.In(labels)
+	r.Level = policy.Of(labels).Level
 	r.setGuesses(labels)
 	r.NotReadyNames = labels[healthcheck.LabelNotReady] == "true"
 	r.ReplaceLimited = labels[healthcheck.LabelReplaceParallelism] != ""
@@ -76,6 +76,9 @@ func (r *Record) SetServiceLabels(labels map[string]string) error {
 	r.Ports = swarmspec.SetProxyProtocol(r.Ports, labels)
 	return nil
 }
+
+// Rules returns those of the policy that the leader has given the task.
+func (r Record) Rules() policy.Rules { return r.Level.Grants() }
 
 // Compose returns the container's place in its stack, which only a task has.
 func (r Record) Compose() replica.Task {

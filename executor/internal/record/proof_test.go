@@ -6,17 +6,17 @@ import (
 	"testing"
 
 	"satld/internal/model/condition"
-	"satld/internal/model/facts"
 	"satld/internal/model/guess"
+	"satld/internal/model/policy"
 )
 
 func TestUnconfirmed(t *testing.T) {
-	awaitsProof := Record{State: Running, Phase: PhaseServing, Preset: true, InRollout: true, Unconfirmed: true}
+	awaitsProof := Record{State: Running, Phase: PhaseServing, Level: policy.Full, InRollout: true, Unconfirmed: true}
 	if c := awaitsProof.Condition(false); !c.Unconfirmed || c.Traffic() != condition.Serves || awaitsProof.StatusErr(c) != "" {
 		t.Errorf("condition %+v, want one that serves without an error, and is unconfirmed", c)
 	}
 	for name, change := range map[string]func(*Record){
-		"without the preset": func(r *Record) { r.Preset = false },
+		"without the preset": func(r *Record) { r.Level = policy.Specification },
 		"proven":             func(r *Record) { r.InRollout = false },
 		"passes late":        func(r *Record) { r.Load = condition.Busy },
 	} {
@@ -29,7 +29,7 @@ func TestUnconfirmed(t *testing.T) {
 }
 
 func TestOwesPass(t *testing.T) {
-	for fit, owes := range map[facts.Fit]bool{facts.ProbeChosen: true, facts.ProbeProved: true, facts.ProbeUntried: false, facts.ProbeWaived: false} {
+	for fit, owes := range map[policy.Fit]bool{policy.ProbeChosen: true, policy.ProbeProved: true, policy.ProbeUntried: false, policy.ProbeWaived: false} {
 		r := Record{Phase: PhaseStarting, Guesses: guess.Set{Probe: fit}}
 		if r.OwesPass() != owes {
 			t.Errorf("fit %d: a starting run owes a pass: %t", fit, !owes)

@@ -21,6 +21,7 @@ import (
 	"satld/internal/model/diskspace"
 	"satld/internal/model/guess"
 	"satld/internal/model/mountowner"
+	"satld/internal/model/policy"
 	"satld/internal/model/replica"
 	"satld/swarmspec"
 	"satld/traffic"
@@ -72,11 +73,11 @@ type Record struct {
 	Eject           bool `json:",omitempty"` // service label satl.traffic.eject
 	KeepConnections bool `json:",omitempty"` // service label satl.traffic.keep-connections
 	FollowsApp      bool `json:",omitempty"` // service label satl.traffic.app-health
-	Preset          bool `json:",omitempty"` // service label satl.preset
 
-	Guesses    guess.Set `json:",omitzero"`  // about its probe
-	ImageProbe bool      `json:",omitempty"` // the command of a task's probe is that of its image
-	OwnCommand bool      `json:",omitempty"` // it does not run the command of its image
+	Level      policy.Level `json:",omitzero"`
+	Guesses    guess.Set    `json:",omitzero"`  // about its probe
+	ImageProbe bool         `json:",omitempty"` // the command of a task's probe is that of its image
+	OwnCommand bool         `json:",omitempty"` // it does not run the command of its image
 
 	State     State
 	Frozen    bool   // paused by a commit or snapshot, not by a client: the next daemon resumes it

@@ -51,7 +51,7 @@ func (s *step) checkDue() {
 func (s *step) checked(e Ended) {
 	a, seen, f := e.Attempt, e.Seen, finding.Of(s.withPorts(e.Result, e.Sight))
 	c, valid := checkOf(a, f)
-	if a.With != taskhealth.Checks && s.facts.Preset {
+	if a.With != taskhealth.Checks && s.facts.Rules.Probe.WeighsLoad {
 		s.gauge(a.With, f)
 	}
 	failsNow := valid && c.Failure != "" // only that shows how long the failure lasts

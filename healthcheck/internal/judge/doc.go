@@ -5,7 +5,7 @@
 // No rule reads the name of an image, a program or a user.
 //
 // A result is classified once, as a finding.Finding. The last column of this table says where a rule comes from:
-// spec is the specification, and a row with another word applies only if a label, a profile or the preset asks for it.
+// spec is the specification, and a row with another word applies only if a label, a profile or the policy asks for it.
 // After each regular result, the step also asks to Wait for the next probe.
 //
 //	state      event                                 next state  actions         rule
@@ -47,7 +47,7 @@
 //
 // A condemned task has a ReplaceReason. Its node stops it once Standing.Spared and the leader allow that.
 //
-// For example, take a task with the preset, and a probe every 5 s with a timeout of 3 s and 2 retries. It passes at
+// For example, take a task whose load is weighed, and a probe every 5 s with a timeout of 3 s and 2 retries. It passes at
 // 5 s: Admit. Then a spike of requests fills its queue. The probe of 10 s times out at 13 s, so a late probe begins.
 // The next one times out at 21 s: Replace, but the task is spared, because it may only be busy. At 25 s the late probe
 // passes, which shows that it is. So the timeout at 29 s starts another one, and counts as a pass: Admit.

@@ -34,7 +34,7 @@ type early struct {
 // probesEarly reports whether a task waits for a first pass whose time the user has left to satld.
 func (w *Watched) probesEarly(facts taskhealth.Facts) bool {
 	waits := w.InStart() && !facts.Admitted && !w.Waived && w.ReplaceReason == ""
-	return facts.Preset && !w.Rules.FixedStart && waits
+	return facts.Rules.Probe.Early && !w.Rules.FixedStart && waits
 }
 
 // acceptsClients reports whether a task listens where its clients will connect. Until then a pass may come from another

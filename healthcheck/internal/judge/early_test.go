@@ -10,6 +10,7 @@ import (
 
 	"satld/healthcheck/probe"
 	"satld/healthcheck/taskhealth"
+	"satld/internal/model/policy"
 	"satld/traffic/redirect"
 )
 
@@ -101,7 +102,7 @@ func (s *start) try(srv server, track Track) Ended {
 }
 
 var (
-	withPreset    = taskhealth.Facts{OfService: true, Preset: true}
+	withPreset    = taskhealth.Facts{OfService: true, Rules: policy.Full.Grants()}
 	withoutPreset = taskhealth.Facts{OfService: true}
 )
 

@@ -9,12 +9,13 @@ import (
 	"satld/healthcheck/internal/judge"
 	"satld/healthcheck/probe"
 	"satld/healthcheck/taskhealth"
+	"satld/internal/model/policy"
 )
 
 func Example() {
 	at := func(second int64) time.Time { return time.Unix(second, 0) }
 	rules := judge.Rules{Spec: judge.Spec{Interval: 5 * time.Second, StartInterval: 5 * time.Second, Timeout: 3 * time.Second, Retries: 2}}
-	facts := taskhealth.Facts{OfService: true, Preset: true, Admitted: true}
+	facts := taskhealth.Facts{OfService: true, Rules: policy.Full.Grants(), Admitted: true}
 	task, _, _ := judge.Step(judge.Task{}, judge.Begin{Probe: judge.Probe{Rules: rules, Started: at(0)}, First: at(5)}, facts, at(0))
 
 	regular, late := judge.Track{}, judge.Track{Purpose: judge.Late}

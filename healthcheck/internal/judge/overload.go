@@ -36,7 +36,7 @@ func (s *step) weigh(role taskhealth.Role, a Attempt, f finding.Finding, seen ta
 	willFailOpen := s.facts.FailOpen && !seen.OthersServe
 	switch {
 	case f.Passed():
-	case s.facts.Preset && w.gauge.Busy():
+	case s.facts.Rules.Probe.WeighsLoad && w.gauge.Busy():
 		// Beside a calm task its failures count, so that it is withdrawn.
 		f.Busy, f.Patience = !seen.BesideCalm, durations.Forever
 	case willFailOpen && w.Rules.ReplaceAfter == 0 && f.Phase != probe.PhaseConnect:
@@ -56,10 +56,10 @@ func (s *step) gauge(role taskhealth.Role, f finding.Finding) {
 		s.do(Abandon, role, Late)
 	}
 	// By the specification, commands run one at a time.
-	mayOverlap := w.Rules.Connects || s.facts.Preset || s.facts.FailOpen
+	mayOverlap := w.Rules.Connects || s.facts.Rules.Probe.WeighsLoad || s.facts.FailOpen
 	if f.Symptom == finding.TimedOut && mayOverlap {
 		w.gauge.AddTimeout(f)
-		s.probeLate(role, s.facts.Preset)
+		s.probeLate(role, s.facts.Rules.Probe.WeighsLoad)
 	} else {
 		w.gauge.Add(f)
 	}
@@ -94,7 +94,7 @@ func (s *step) updateLoad(role taskhealth.Role, f finding.Finding) {
 	} else if works && s.now.Sub(s.overloadAt) < overloadShown {
 		overload = s.Standing.Overload
 	}
-	if !s.facts.Preset && now.Overloaded() {
+	if !s.facts.Rules.Probe.WeighsLoad && now.Overloaded() {
 		now = condition.Calm // nothing follows from it, so it is not worth a write
 	}
 	s.Standing.Load, s.Standing.Overload = now, overload
@@ -127,7 +127,7 @@ func (s *step) inDoubt(at time.Time) bool {
 	if r := w.Rules; r.ReplaceAfter > 0 {
 		patience = min(patience, time.Duration(r.ReplaceAfter-1)*r.Interval)
 	}
-	return s.facts.Preset && s.facts.Admitted && !w.gauge.Hopeless(at, patience)
+	return s.facts.Rules.Probe.WeighsLoad && s.facts.Admitted && !w.gauge.Hopeless(at, patience)
 }
 
 // lookAtSpared probes a task afresh if it is about to be given up, and plans the next look.

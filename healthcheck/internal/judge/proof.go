@@ -14,7 +14,7 @@ import (
 // Rules: docs/reference/health/rollouts.md, "With the preset".
 
 const (
-	// The first proofPasses passes are at most proofInterval apart, so that they cover the preset's monitor time.
+	// The first proofPasses passes are at most proofInterval apart, so that they cover the derived monitor time.
 	proofInterval = 5 * time.Second
 	proofPasses   = 4
 	// proofRetry is the longest wait after a failure. It leaves common intervals, and so their verdicts, as they are.

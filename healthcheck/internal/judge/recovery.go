@@ -11,7 +11,7 @@ import (
 	"satld/healthcheck/taskhealth"
 )
 
-// This file keeps the preset's minutes for tasks that may be starting or recovering.
+// This file keeps the derived minutes for tasks that may be starting or recovering.
 //
 // Rules: docs/reference/health/preset.md, "Time to recover".
 
@@ -103,7 +103,7 @@ func (p *Probe) noteBroken(f finding.Finding) {
 	}
 }
 
-// isBroken reports whether the task has lost the preset's minutes, as of its last result.
+// isBroken reports whether the task has lost the derived minutes, as of its last result.
 func (p *Probe) isBroken(f finding.Finding) bool {
 	if p.InStart() && !f.Unrunnable && f.End.Sub(p.broken.Since) < steadyErrors {
 		return false

@@ -21,7 +21,7 @@ const (
 type Rules struct {
 	Spec
 	Profile
-	Preset
+	Derived
 }
 
 // Spec has the fields of the specification.
@@ -47,8 +47,8 @@ type Profile struct {
 	Connects      bool // the probe opens a connection to the task
 }
 
-// Preset says which settings satld has chosen, and not the user.
-type Preset struct {
+// Derived says which settings satld has chosen, and not the user.
+type Derived struct {
 	Guesses guess.Set
 	Docker  DockerTimes
 }

@@ -24,7 +24,7 @@ type Run struct {
 
 // judgeRunning judges a result of a task that has passed before.
 func (p *Probe) judgeRunning(f finding.Finding) {
-	if f.Passed() || f.Busy { // the preset: see weigh
+	if f.Passed() || f.Busy { // policy: see weigh
 		p.countPass()
 	} else {
 		p.countFailure(f)

@@ -25,7 +25,7 @@ const (
 	closedPortCheck = 15 * time.Second // the longest while no port is open
 	openPortCheck   = time.Minute
 
-	// With the preset, traffic waits for a closed port to open. So the pause is a share of the time that it has taken so far.
+	// Traffic may wait for a closed port to open. So the pause is a share of the time that it has taken so far.
 	quickPortCheck = 50 * time.Millisecond
 	portCheckShare = 10
 )
@@ -44,12 +44,12 @@ func (t *Task) needsSockets(facts taskhealth.Facts) bool {
 	}
 	// An unhealthy server may have closed its socket.
 	probeIsClient := t.Probes[taskhealth.Live].Rules.Connects || t.Probes[taskhealth.Ready].Rules.Connects
-	return facts.Preset && facts.Serves && !probeIsClient
+	return facts.Rules.Traffic.WatchesSockets && facts.Serves && !probeIsClient
 }
 
 func (s *step) beginSockets() {
 	s.sockets = socketWatch{begun: s.now, pause: firstPortCheck}
-	if s.facts.Preset && len(s.setup.Ports) > 0 {
+	if s.facts.Rules.Traffic.WatchesSockets && len(s.setup.Ports) > 0 {
 		s.sockets.pause = 0
 	}
 	s.nextSocketLook()
@@ -88,7 +88,7 @@ func (s *step) comparePorts(sight taskhealth.Sight) {
 	if closed != nil && (!closed.Some || s.evidence.Closed == nil) {
 		longest = closedPortCheck
 	}
-	if s.facts.Preset && closed != nil {
+	if s.facts.Rules.Traffic.WatchesSockets && closed != nil {
 		w.pause = min(max(age/portCheckShare, quickPortCheck), longest)
 	} else {
 		w.pause = min(max(2*w.pause, firstPortCheck), longest)

@@ -37,12 +37,12 @@ func (p *Probe) judgeStart(f finding.Finding) {
 		p.Start.Bound, p.Run.counted = time.Time{}, Streak{}
 	case p.Excused: // required services
 		p.Failing, p.Start.Bound = Streak{}, time.Time{}
-	case p.Rules.Guesses.Probe.Optional(): // the preset
+	case p.Rules.Guesses.Probe.Optional(): // policy
 		p.Waived, p.Start.Bound = p.waives(f), time.Time{}
 	case p.inStartPeriod(f): // the specification
-	case p.dockerWaits(f) && p.startLimited(): // the preset: the limit must not end the start before the next probe
+	case p.dockerWaits(f) && p.startLimited(): // policy: the limit must not end the start before the next probe
 		p.Start.Bound = loop.Later(p.startBound(), f.End.Add(p.Rules.StartInterval).Add(DockerInterval))
-	case p.dockerWaits(f) && p.Failing.Count+1 >= p.Rules.Retries: // the preset: the last retry is kept for Docker's
+	case p.dockerWaits(f) && p.Failing.Count+1 >= p.Rules.Retries: // policy: the last retry is kept for Docker's
 	case p.startLimited(): // the profiles
 		p.judgeByLimit(f)
 	default: // the specification

@@ -9,6 +9,7 @@ import (
 
 	"satld/healthcheck/probe"
 	"satld/healthcheck/taskhealth"
+	"satld/internal/model/policy"
 )
 
 var epoch = time.Unix(1e9, 0)
@@ -98,7 +99,7 @@ func TestChecksContinueAfterAFailedProbe(t *testing.T) {
 // A hang that is over may have swallowed the late probe.
 func TestDoubtEndsAfterALastCall(t *testing.T) {
 	rules := Rules{Spec: Spec{Interval: 5 * time.Second, Timeout: 3 * time.Second, Retries: 1}}
-	p := play(rules, taskhealth.Facts{OfService: true, Preset: true, Admitted: true})
+	p := play(rules, taskhealth.Facts{OfService: true, Rules: policy.Full.Grants(), Admitted: true})
 	p.end(Track{}, probe.Result{})
 	p.end(Track{}, probe.Result{ExitCode: -1, Phase: probe.PhaseRun})
 	look := Track{Purpose: LastCall}
@@ -136,7 +137,7 @@ func TestEffectFollowsTheAction(t *testing.T) {
 
 // A check may still be under way when the task is paused.
 func TestPausedTaskGetsNoLateProbe(t *testing.T) {
-	p := play(Rules{Spec: Spec{Retries: 3}, Profile: Profile{Connects: true}}, taskhealth.Facts{OfService: true, Preset: true, Admitted: true})
+	p := play(Rules{Spec: Spec{Retries: 3}, Profile: Profile{Connects: true}}, taskhealth.Facts{OfService: true, Rules: policy.Full.Grants(), Admitted: true})
 	checks, late, timeout := Track{Role: taskhealth.Checks}, Track{Purpose: Late}, probe.Result{ExitCode: -1, Phase: probe.PhaseRun}
 	p.take(Begin{Role: taskhealth.Checks})
 	p.take(Pause{})

@@ -56,7 +56,7 @@ func (t *Task) Needs(role taskhealth.Role, facts taskhealth.Facts) bool {
 	case role == taskhealth.Checks:
 		return facts.Ejects
 	case role == taskhealth.Label:
-		return facts.Preset && !facts.Paused && t.setup.Label != advisory.Check{}
+		return facts.Rules.Probe.ImageLabel && !facts.Paused && t.setup.Label != advisory.Check{}
 	}
 	return t.needsSockets(facts)
 }

@@ -9,6 +9,7 @@ import (
 	"satld/healthcheck/probe"
 	"satld/healthcheck/taskhealth"
 	"satld/internal/model/condition"
+	"satld/internal/model/policy"
 )
 
 // This file turns the fields of a trace's line into the values of an event.
@@ -79,17 +80,21 @@ func (in input) result(now time.Time) (r probe.Result) {
 // world is what a trace has said about its task and its service.
 type world struct {
 	taskhealth.Facts
-	seen  taskhealth.Observation
-	stops bool // its record no longer takes a load
+	seen   taskhealth.Observation
+	preset bool
+	stops  bool // its record no longer takes a load
 }
 
 func (w *world) read(in input, started time.Time) {
 	in.read(map[string]any{
-		"task": &w.OfService, "preset": &w.Preset, "fail-open": &w.FailOpen, "passed": &w.Admitted,
+		"task": &w.OfService, "preset": &w.preset, "fail-open": &w.FailOpen, "passed": &w.Admitted,
 		"paused": &w.Paused, "replaceable": &w.Replaceable, "outage": &w.Outage,
 		"proof": &w.InRollout, "patience": &w.Required.Patience,
 		"beside-calm": &w.seen.BesideCalm, "others-serve": &w.seen.OthersServe, "stops": &w.stops,
 	})
+	if w.Rules = (policy.Rules{}); w.preset {
+		w.Rules = policy.Full.Grants()
+	}
 	if _, changed := in.fields["service-load"]; changed {
 		var load condition.Load
 		readName(in, "service-load", &load, loadNames)

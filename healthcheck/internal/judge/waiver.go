@@ -5,10 +5,10 @@ package judge
 import (
 	"satld/healthcheck/internal/finding"
 	"satld/healthcheck/taskhealth"
-	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 )
 
-// This file lets a task run without a probe that the preset has taken from its image. That may be meant for
+// This file lets a task run without a probe that satld has taken from its image. That may be meant for
 // another program, such as the web server with which a worker shares its image.
 //
 // Rules: docs/reference/health/preset.md, "The image's probe".
@@ -16,7 +16,7 @@ import (
 // waives reports whether a failure ends the wait for the first pass of an optional probe.
 func (p *Probe) waives(f finding.Finding) bool {
 	switch {
-	case p.Waived, p.Rules.Guesses.Probe == facts.ProbeWaived:
+	case p.Waived, p.Rules.Guesses.Probe == policy.ProbeWaived:
 		return true
 	case p.Start.unrunnable > 1: // once may be the end of the task
 		return true

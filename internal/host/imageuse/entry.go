@@ -24,7 +24,7 @@ type Entry struct {
 type Review struct {
 	Asked   time.Time
 	Cluster string
-	Preset  bool
+	Retires bool            // see Needs
 	Images  map[string]Need // by ID
 	// Stale reports whether it is from a manager without a leader, whose store may lack the latest deploys.
 	Stale bool
@@ -80,5 +80,5 @@ func (e Entry) Collectable(pullable bool, r Review, now time.Time) bool {
 	case now.Sub(e.Orphaned) < returnTime:
 		return false
 	}
-	return r.Preset && e.retired() && e.Deployed == r.Cluster
+	return r.Retires && e.retired() && e.Deployed == r.Cluster
 }

@@ -33,7 +33,7 @@ func TestWhatMayGo(t *testing.T) {
 		"required claim overtaken wait":    {},
 	} {
 		path, now := filepath.Join(t.TempDir(), "use.json"), time.Now()
-		l, r := Open(path, slog.Default()), Review{Cluster: "a", Preset: true}
+		l, r := Open(path, slog.Default()), Review{Cluster: "a", Retires: true}
 		for step := range strings.FieldsSeq(history) {
 			now = now.Add(time.Second)
 			switch step {
@@ -48,7 +48,7 @@ func TestWhatMayGo(t *testing.T) {
 			case "join":
 				r.Cluster = "b"
 			case "no-preset":
-				r.Preset = false
+				r.Retires = false
 			case "restart":
 				if err := l.Save(); err != nil {
 					t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/revision"
 	"satld/internal/store/storepeek"
 )
@@ -33,7 +33,7 @@ const (
 // Needs is what a cluster says about images.
 type Needs struct {
 	Cluster string          // its ID
-	Preset  bool            // of the cluster
+	Retires bool            `json:"Preset"` // old images that were built or loaded may be deleted too
 	Refs    map[string]Need // by the names in specs
 }
 
@@ -56,7 +56,7 @@ func Read(s *store.MemoryStore, required []string) Needs {
 	}
 	s.View(func(tx store.ReadTx) {
 		if c := storepeek.Cluster(tx); c != nil {
-			n.Cluster, n.Preset = c.ID, preset.In(c.Spec.Annotations.Labels)
+			n.Cluster, n.Retires = c.ID, policy.Of(c.Spec.Annotations.Labels).Level == policy.Full
 		}
 		for _, r := range revision.Stored(tx) {
 			add(&r.Spec.Task, Listed)

@@ -52,7 +52,7 @@ type Condition struct {
 	// PID is that of a stack's task which runs but has yet to pass its probe. Other services may wait only for its start.
 	PID int `json:",omitzero"`
 
-	// NoListener means that a task with the preset has no socket on which clients could reach it. False may mean unknown.
+	// NoListener means that a task has no socket on which clients could reach it. False may mean unknown.
 	NoListener bool `json:",omitzero"`
 
 	// These are only set on a task with taskstate.Rollout.DataOf.
@@ -62,13 +62,13 @@ type Condition struct {
 	// Lasted means that a task of a service that may complete has run for longer than facts.BriefRun.
 	Lasted bool `json:",omitzero"`
 
-	// These are only set with the preset, from the task's first pass until its rollout has proven it.
+	// These are only set with policy.Rollout.Proves, from the task's first pass until its rollout has proven it.
 	Unconfirmed bool          `json:",omitzero"` // a probe has passed only once, or has failed since its last pass
 	Ran         time.Duration `json:",omitzero"` // until its process ended
 	Accepts     bool          `json:",omitzero"` // it has passed a probe or listens on a published port, and Ports is known
 	Confirming  time.Duration `json:",omitzero"` // from its first pass to its second, unless it has Struggled
 
-	// Struggled means that a task with the preset has failed a probe or a check, or has shown signs of load, between its
+	// Struggled means that such a task has failed a probe or a check, or has shown signs of load, between its
 	// first pass and the end of its rollout.
 	Struggled bool `json:",omitzero"`
 

@@ -8,8 +8,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/model/facts"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/traits"
 )
 
@@ -23,16 +22,16 @@ func TestOrderWithoutClients(t *testing.T) {
 		tasks    []*api.Task
 		want     traits.Order
 	}{
-		"bot":                  {1, facts.UpdateOrder.String(), []*api.Task{bot}, traits.StopFirst},
-		"bot with a successor": {1, facts.UpdateOrder.String(), []*api.Task{{}, bot}, traits.StopFirst},
-		"server":               {1, facts.UpdateOrder.String(), []*api.Task{server}, traits.PresetStartFirst},
-		"server that starts":   {1, facts.UpdateOrder.String(), []*api.Task{bot, server}, traits.PresetStartFirst},
-		"no task":              {1, facts.UpdateOrder.String(), nil, traits.PresetStartFirst},
-		"workers":              {2, facts.UpdateOrder.String(), []*api.Task{bot}, traits.PresetStartFirst},
+		"bot":                  {1, policy.UpdateOrder.String(), []*api.Task{bot}, traits.StopFirst},
+		"bot with a successor": {1, policy.UpdateOrder.String(), []*api.Task{{}, bot}, traits.StopFirst},
+		"server":               {1, policy.UpdateOrder.String(), []*api.Task{server}, traits.DerivedStartFirst},
+		"server that starts":   {1, policy.UpdateOrder.String(), []*api.Task{bot, server}, traits.DerivedStartFirst},
+		"no task":              {1, policy.UpdateOrder.String(), nil, traits.DerivedStartFirst},
+		"workers":              {2, policy.UpdateOrder.String(), []*api.Task{bot}, traits.DerivedStartFirst},
 		"chosen":               {1, "", []*api.Task{bot}, traits.ChosenStartFirst},
 	} {
 		d := Describe(&api.ServiceSpec{
-			Annotations: api.Annotations{Labels: map[string]string{preset.Label: preset.Production, facts.LabelFilled: c.filled}},
+			Annotations: api.Annotations{Labels: map[string]string{policy.Label: policy.Production, policy.LabelDerived: c.filled}},
 			Mode:        &api.ServiceSpec_Replicated{Replicated: &api.ReplicatedService{Replicas: c.replicas}},
 			Update:      &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST},
 		}, c.tasks...)

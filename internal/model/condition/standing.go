@@ -33,11 +33,11 @@ type Standing struct {
 	Traffic Traffic
 	Stop    Stage // a task may still serve while it announces its stop
 	Checks  Checks
-	Load    Load // always Calm without the preset
+	Load    Load // always Calm without policy.Probe.WeighsLoad
 	// AppUnhealthy is set if its service follows the health of its application, and that is unhealthy on its node.
 	AppUnhealthy bool
 	Reach        Reach
-	Closed       Closed // always empty without the preset
+	Closed       Closed // always empty without policy.Traffic.WatchesSockets
 	// Replaces is the Candidate.ID of the task whose traffic it takes over in a rollout, or "".
 	Replaces string
 }

@@ -16,6 +16,8 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/policy"
 )
 
 // Label is satld's own record on a service, and no setting. It lists items that are separated by commas.
@@ -57,10 +59,10 @@ type Record struct {
 	Kept uint64
 	// Filled has the settings that the preset has written into the spec. Clients send these back with an update, which
 	// may rule them out: start-first must not outlast the addition of a volume.
-	Filled Settings
+	Filled policy.Settings
 	// Unset has those that neither the preset nor the user has set, and that the store cannot leave unset. Clients send
 	// Docker's default for them, which is not the user's choice either.
-	Unset Settings
+	Unset policy.Settings
 }
 
 // OfRequest returns the record of a spec of Docker's API.
@@ -75,8 +77,8 @@ func OfRequest(spec *swarm.ServiceSpec) Record {
 		External:    requestExternal(spec),
 		Stopped:     requestStopped(spec),
 		Kept:        requestKept(spec),
-		Filled:      Filled(spec.Labels),
-		Unset:       listedSettings(spec.Labels[Label], prefixUnset),
+		Filled:      policy.Of(spec.Labels).Derived,
+		Unset:       policy.Listed(spec.Labels[Label], prefixUnset),
 	}
 }
 
@@ -140,12 +142,12 @@ func (r Record) Settle(spec *swarm.ServiceSpec, stored *api.ServiceSpec) {
 }
 
 // Choose records that the user has set some settings in an update. Only the client can tell if they keep their values.
-func Choose(spec *swarm.ServiceSpec, settings Settings) {
+func Choose(spec *swarm.ServiceSpec, settings policy.Settings) {
 	r := OfRequest(spec)
 	chosen := r
 	chosen.Filled &^= settings
 	chosen.Unset &^= settings
-	if r.MayComplete && settings.Has(RestartCondition) {
+	if r.MayComplete && settings.Has(policy.RestartCondition) {
 		chosen.MayComplete = false
 		putWindowMark(spec.TaskTemplate.RestartPolicy, false)
 	}
@@ -154,7 +156,7 @@ func Choose(spec *swarm.ServiceSpec, settings Settings) {
 	}
 }
 
-// putLabels writes Label and LabelFilled.
+// putLabels writes Label and policy.LabelDerived.
 func (r Record) putLabels(spec *swarm.ServiceSpec) {
 	var items []string
 	if r.Compose {
@@ -181,7 +183,7 @@ func (r Record) putLabels(spec *swarm.ServiceSpec) {
 	if r.Kept > 0 {
 		items = append(items, prefixKept+strconv.FormatUint(r.Kept, 10))
 	}
-	for _, name := range r.Unset.names() {
+	for _, name := range r.Unset.Names() {
 		items = append(items, prefixUnset+name)
 	}
 	putLabel(spec, Label, strings.Join(items, ","))
@@ -190,7 +192,7 @@ func (r Record) putLabels(spec *swarm.ServiceSpec) {
 	if r.DockerTimes && filled == "" { // the preset implies these times
 		filled = dockerTimesMark
 	}
-	putLabel(spec, LabelFilled, filled)
+	putLabel(spec, policy.LabelDerived, filled)
 }
 
 // putLabel sets a label, or removes it if the value is "".
@@ -207,7 +209,7 @@ func putLabel(spec *swarm.ServiceSpec, name, value string) {
 
 // IsNote reports whether a label only holds facts that change no task, and that differ between releases for an unchanged file.
 func IsNote(label, value string) bool {
-	return label == Label || label == LabelFilled && value == dockerTimesMark
+	return label == Label || label == policy.LabelDerived && value == dockerTimesMark
 }
 
 // lists reports whether a list that is separated by commas has an item.

@@ -17,24 +17,24 @@ const BriefRun = time.Minute
 // A window means nothing without that limit, and no user would choose this value.
 const windowMark = time.Minute + time.Millisecond
 
-// policy is the part of a restart policy that concerns the mark.
-type policy struct {
+// restartPolicy is the part of a restart policy that concerns the mark.
+type restartPolicy struct {
 	onFailure bool
 	attempts  uint64
 	window    time.Duration
 }
 
-func storedPolicy(p *api.RestartPolicy) policy {
+func storedPolicy(p *api.RestartPolicy) restartPolicy {
 	if p == nil {
-		return policy{}
+		return restartPolicy{}
 	}
 	window := time.Duration(p.Window.GetSeconds())*time.Second + time.Duration(p.Window.GetNanos())
-	return policy{onFailure: p.Condition == api.RestartOnFailure, attempts: p.MaxAttempts, window: window}
+	return restartPolicy{onFailure: p.Condition == api.RestartOnFailure, attempts: p.MaxAttempts, window: window}
 }
 
-func requestedPolicy(p *swarm.RestartPolicy) (out policy) {
+func requestedPolicy(p *swarm.RestartPolicy) (out restartPolicy) {
 	if p == nil {
-		return policy{}
+		return restartPolicy{}
 	}
 	out.onFailure = p.Condition == swarm.RestartPolicyConditionOnFailure
 	if p.MaxAttempts != nil {
@@ -46,7 +46,7 @@ func requestedPolicy(p *swarm.RestartPolicy) (out policy) {
 	return out
 }
 
-func (p policy) mayComplete(labels map[string]string) bool {
+func (p restartPolicy) mayComplete(labels map[string]string) bool {
 	return p.onFailure && (p.window == windowMark || lists(labels[Label], itemMayComplete))
 }
 

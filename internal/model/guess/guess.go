@@ -8,16 +8,16 @@ import (
 	"time"
 
 	"satld/internal/model/facts"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 )
 
 // Set has the guesses about a probe. With the zero value, each setting means what it says. Records hold it as JSON.
 type Set struct {
-	Times        bool      `json:",omitempty"` // those that were unset stand for Docker's defaults
-	Tightened    bool      `json:",omitempty"` // they were shortened even if the service publishes no port
-	StartLimit   bool      `json:",omitempty"`
-	ReplaceAfter bool      `json:",omitempty"`
-	Probe        facts.Fit `json:",omitempty"`
+	Times        bool       `json:",omitempty"` // those that were unset stand for Docker's defaults
+	Tightened    bool       `json:",omitempty"` // they were shortened even if the service publishes no port
+	StartLimit   bool       `json:",omitempty"`
+	ReplaceAfter bool       `json:",omitempty"`
+	Probe        policy.Fit `json:",omitempty"`
 
 	// ImageStart is the start period of the image's HEALTHCHECK, which a guessed start limit hides. Only nodes know it.
 	ImageStart time.Duration `json:",omitempty"`
@@ -25,12 +25,12 @@ type Set struct {
 
 // In returns the guesses according to the labels of a service, or a task's copy of them.
 func In(labels map[string]string) Set {
-	filled := facts.Filled(labels)
+	p := policy.Of(labels)
 	return Set{
-		Times:        preset.In(labels) || facts.DockerTimes(labels),
-		Tightened:    preset.In(labels),
-		StartLimit:   filled.Has(facts.StartLimit | facts.Recovery),
-		ReplaceAfter: filled.Has(facts.ReplaceAfter),
-		Probe:        facts.FitIn(labels),
+		Times:        p.Probe.ShortTimes || facts.DockerTimes(labels),
+		Tightened:    p.Probe.ShortTimes,
+		StartLimit:   p.Derived.Has(policy.StartLimit | policy.Recovery),
+		ReplaceAfter: p.Derived.Has(policy.ReplaceAfter),
+		Probe:        policy.FitIn(labels),
 	}
 }

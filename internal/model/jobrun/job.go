@@ -7,7 +7,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/rolloutstate"
 )
 
@@ -52,10 +52,10 @@ func Closed(job *api.Service) bool {
 	return SkipsFirstRun(job)
 }
 
-// SkipsFirstRun reports whether a job is as it was created, and the preset keeps it from running before its schedule says so.
+// SkipsFirstRun reports whether a job is as it was created, and its policy keeps it from running before its schedule says so.
 func SkipsFirstRun(job *api.Service) bool {
 	asCreated := Number(job) == 0 && !IsKept(job)
-	return asCreated && Scheduled(&job.Spec) && preset.In(job.Spec.Annotations.Labels)
+	return asCreated && Scheduled(&job.Spec) && policy.Of(job.Spec.Annotations.Labels).Restart.AwaitsSchedule
 }
 
 // Abandoned reports whether the result of a job's current run no longer matters, as after the rollback of a migration.

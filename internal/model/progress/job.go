@@ -69,7 +69,7 @@ func (s Sight) awaitedRun() uint64 {
 func (s Sight) judgeKeptJob() (_ Outcome, ok bool) {
 	schedule, closed := s.Service.Spec.Labels[crontab.Label], !s.Rollout().CompletedAt.IsZero()
 	switch {
-	case s.Before == nil && !closed: // else the preset has skipped its first run
+	case s.Before == nil && !closed: // else its policy has skipped its first run
 		return Outcome{}, false
 	case schedule != "":
 		return Outcome{Result: satl.ResultScheduled, Text: schedule}, !s.ToEnd

@@ -16,6 +16,7 @@ import (
 
 	"satld/api/satl"
 	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/internal/model/rolloutstate"
 )
 
@@ -203,10 +204,10 @@ func (s Sight) startedWithin(d time.Duration, running []swarm.Task) bool {
 	return slices.ContainsFunc(running, func(t swarm.Task) bool { return s.Now.Sub(t.Status.Timestamp) < d })
 }
 
-// acceptedWorker reports whether a problem is only the exit with 0 of a worker whose update has completed with the preset.
+// acceptedWorker reports whether a problem is only the exit with 0 of a worker whose update has completed by its policy.
 // That update takes long enough for its first tasks to exit several times.
 func (s Sight) acceptedWorker(p *satl.Problem) bool {
-	accepted := s.Rollout().Completed() && facts.Filled(s.Service.Spec.Labels).Has(facts.FailureAction)
+	accepted := s.Rollout().Completed() && policy.Of(s.Service.Spec.Labels).Derived.Has(policy.FailureAction)
 	if !accepted || p.Kind != satl.Exits || RestartCondition(s.Service) != swarm.RestartPolicyConditionAny {
 		return false
 	}
@@ -280,8 +281,8 @@ func (s Sight) serves() bool {
 func (s Sight) monitor(running []swarm.Task) time.Duration {
 	monitor := cmp.Or(cmp.Or(s.Service.Spec.UpdateConfig, &swarm.UpdateConfig{}).Monitor, defaultMonitor)
 	provesRelease := func(t swarm.Task) bool { return s.Now.Sub(t.Status.Timestamp) >= monitor }
-	// A worker that exits by design may never run for the preset's time, and added replicas need not prove their release again.
-	if facts.Filled(s.Service.Spec.Labels).Has(facts.UpdateMonitor) && (s.hasExited() || slices.ContainsFunc(running, provesRelease)) {
+	// A worker that exits by design may never run for the derived time, and added replicas need not prove their release again.
+	if policy.Of(s.Service.Spec.Labels).Derived.Has(policy.UpdateMonitor) && (s.hasExited() || slices.ContainsFunc(running, provesRelease)) {
 		return defaultMonitor
 	}
 	return monitor

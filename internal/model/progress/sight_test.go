@@ -11,7 +11,7 @@ import (
 
 	"satld/api/satl"
 	"satld/internal/model/crontab"
-	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 )
 
 func TestOutcomes(t *testing.T) {
@@ -62,7 +62,7 @@ func TestOutcomes(t *testing.T) {
 		s.Diagnosis.State, s.Diagnosis.Problem = satl.Down, &satl.Problem{Kind: satl.ProbeFails}
 	}
 	presetMonitor := func(s *Sight) {
-		s.Service.Spec.Labels = map[string]string{facts.LabelFilled: (facts.FailureAction | facts.UpdateMonitor).String()}
+		s.Service.Spec.Labels = map[string]string{policy.LabelDerived: (policy.FailureAction | policy.UpdateMonitor).String()}
 		s.Service.Spec.UpdateConfig = &swarm.UpdateConfig{Monitor: 15 * time.Second}
 		s.Tasks = tasks(now.Add(-6*time.Second), "running", "running")
 	}

@@ -6,7 +6,7 @@ import (
 	"hash/fnv"
 	"time"
 
-	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 )
 
 // Service labels that make the restart delay grow.
@@ -20,8 +20,8 @@ const (
 // DefaultResetAfter applies to services without LabelResetAfter.
 const DefaultResetAfter = 10 * time.Minute
 
-// presetResetAfter is Docker's time for containers. A longer delay only adds to the outage of a task that serves between its crashes.
-const presetResetAfter = 10 * time.Second
+// derivedResetAfter is Docker's time for containers. A longer delay only adds to the outage of a task that serves between its crashes.
+const derivedResetAfter = 10 * time.Second
 
 // jitterShare is the inverse of the part of a delay that chance may take off.
 const jitterShare = 4
@@ -43,8 +43,8 @@ func BackoffOf(labels map[string]string) Backoff {
 		return unset
 	}
 	resetAfter := DefaultResetAfter
-	if facts.Filled(labels).Has(facts.MaxDelay) {
-		resetAfter = presetResetAfter
+	if policy.Of(labels).Derived.Has(policy.MaxDelay) {
+		resetAfter = derivedResetAfter
 	}
 	return Backoff{Max: read(LabelMaxDelay, 0), ResetAfter: read(LabelResetAfter, resetAfter)}
 }
@@ -68,9 +68,9 @@ func (p Policy) DelayAfter(taskID string, failures uint64) time.Duration {
 }
 
 // Next returns the delay after a task has completed or failed, and the tally with that restart. The
-// preset's back-off is only for failures, because many workers exit with 0 by design.
+// derived back-off is only for failures, because many workers exit with 0 by design.
 func (p Policy) Next(taskID string, used Tally, completed bool, at time.Time) (time.Duration, Tally) {
-	if completed && p.PresetBackoff {
+	if completed && p.DerivedBackoff {
 		p.Backoff.Max = 0
 	}
 	return p.DelayAfter(taskID, used.InRow), used.Plus(p, at)

@@ -15,6 +15,7 @@ import (
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 
 	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 )
 
 // DefaultDelay is the restart delay of a spec that sets none, as in SwarmKit.
@@ -33,14 +34,14 @@ type Policy struct {
 	Max       uint64        // 0: unlimited
 	Window    time.Duration // 0: the lifetime of the spec version
 	Backoff   Backoff
-	// PresetBackoff is set if only the preset has chosen the back-off.
-	PresetBackoff bool `json:",omitempty"`
+	// DerivedBackoff is set if satld has chosen the back-off, and not the user.
+	DerivedBackoff bool `json:"PresetBackoff,omitempty"`
 }
 
 // PolicyOf returns the restart policy of a task.
 func PolicyOf(t *api.Task) Policy {
 	p := Policy{Condition: swarm.RestartCondition(t), Delay: DefaultDelay, Backoff: BackoffOf(t.ServiceAnnotations.Labels)}
-	p.PresetBackoff = facts.Filled(t.ServiceAnnotations.Labels).Has(facts.MaxDelay)
+	p.DerivedBackoff = policy.Of(t.ServiceAnnotations.Labels).Derived.Has(policy.MaxDelay)
 	r := t.Spec.Restart
 	if r == nil {
 		return p

@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/moby/swarmkit/v2/api"
+	"satld/internal/model/policy"
 
-	"satld/internal/model/facts"
+	"github.com/moby/swarmkit/v2/api"
 )
 
 // maxNames is how many names a change lists, and maxName the length of each.
@@ -59,8 +59,8 @@ func Changes(before, after *api.ServiceSpec) []string {
 	field(&d, "rollback settings", &a.Rollback, &b.Rollback)
 	field(&d, "forced update", &a.Task.ForceUpdate, &b.Task.ForceUpdate)
 	if len(d) > 0 || !maps.Equal(x.Labels, y.Labels) { // satld's own label only follows those changes
-		delete(a.Annotations.Labels, facts.LabelFilled)
-		delete(b.Annotations.Labels, facts.LabelFilled)
+		delete(a.Annotations.Labels, policy.LabelDerived)
+		delete(b.Annotations.Labels, policy.LabelDerived)
 	}
 	named(&d, "labels", &a.Annotations.Labels, &b.Annotations.Labels)
 	named(&d, "container labels", &x.Labels, &y.Labels)

@@ -13,7 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/internal/model/taskopts"
 	"satld/internal/store/limits"
 	"satld/internal/store/storepeek"
@@ -185,7 +185,7 @@ func TestChanges(t *testing.T) {
 			c.Secrets, c.Args = []*api.SecretReference{{SecretName: "key"}}, []string{"--password=SECRET"}
 		},
 		"container labels +satl.health.start-limit": func(s *api.ServiceSpec, c container) {
-			c.Labels, s.Annotations.Labels[facts.LabelFilled] = map[string]string{"satl.health.start-limit": "10m"}, "order"
+			c.Labels, s.Annotations.Labels[policy.LabelDerived] = map[string]string{"satl.health.start-limit": "10m"}, "order"
 		},
 		"container labels +token": func(_ *api.ServiceSpec, c container) { c.Labels = map[string]string{"token": "SECRET"} },
 		"forced update":           func(s *api.ServiceSpec, _ container) { s.Task.ForceUpdate++ },

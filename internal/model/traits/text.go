@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 )
 
 // mostNamed is how many mounts a line names.
@@ -47,7 +47,7 @@ func (h Hold) String() string {
 func (d Description) String() string {
 	parts := []string{d.updatesText(), d.dataText()}
 	if d.Recovers {
-		parts = append(parts, "a new task gets "+preset.RecoveryLimit+" to start")
+		parts = append(parts, "a new task gets "+policy.RecoveryLimit+" to start")
 	}
 	switch d.Lifetime {
 	case JobMode:
@@ -69,7 +69,7 @@ func (d Description) updatesText() string {
 			return ""
 		}
 		return "two of its tasks would conflict, because " + list(d.Holds)
-	case PresetStartFirst, ChosenStartFirst:
+	case DerivedStartFirst, ChosenStartFirst:
 		if data, writes := d.Written(); writes {
 			return "updates start the new task first, as configured, so two tasks can write to " + data.String()
 		}

@@ -13,6 +13,7 @@ import (
 	"strconv"
 
 	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/internal/model/replica"
 	"satld/internal/model/taskopts"
 )
@@ -28,9 +29,9 @@ type Description struct {
 	Lifetime Lifetime
 	Single   bool // it has at most one replica
 	Members  bool // each replica has data of its own, so they may be one replicated database
-	Recovers bool // the preset gives its start the time of a database
+	Recovers bool // its start gets the time of a database
 	Offered  bool // its spec says that it has clients
-	// NoClients is why the preset stops a single replica first although its tasks could overlap. An overlap would
+	// NoClients is why satld stops a single replica first although its tasks could overlap. An overlap would
 	// save no request, and would run a bot or a scheduler twice.
 	NoClients NoClients
 	// Singleton means that the update settings of a single replica say stop-first, so the user may rely on one copy.
@@ -85,7 +86,7 @@ type Order int
 const (
 	UnknownOrder Order = iota // a task does not carry it
 	StopFirst
-	PresetStartFirst
+	DerivedStartFirst
 	ChosenStartFirst // by the user, also with canaries; it overrules Overlap
 )
 
@@ -127,8 +128,8 @@ func Describe(spec Spec, seen Seen) Description {
 	if spec.PerNode > 0 {
 		hold(NodeLimit, strconv.FormatUint(spec.PerNode, 10), OnOtherNodes)
 	}
-	d.Order, d.Recovers = d.orderOf(spec), facts.Filled(spec.Labels).Has(facts.Recovery)
-	if d.Order == PresetStartFirst && d.Single && seen.NoListener {
+	d.Order, d.Recovers = d.orderOf(spec), policy.Of(spec.Labels).Derived.Has(policy.Recovery)
+	if d.Order == DerivedStartFirst && d.Single && seen.NoListener {
 		d.Order, d.NoClients = StopFirst, NoListener
 	}
 	d.Offered = spec.Publishes || facts.HasClients(spec.Labels)
@@ -156,7 +157,7 @@ func DescribeStarted(spec Spec, seen Seen) Description {
 // NeedsDependent reports whether the tasks of a single replica overlap only if another service depends on it. Describe
 // assumes that one does, because it does not see the others.
 func (d Description) NeedsDependent() bool {
-	return d.Order == PresetStartFirst && d.Single && !d.Offered
+	return d.Order == DerivedStartFirst && d.Single && !d.Offered
 }
 
 // WithoutDependent returns the description of a service that needs a dependent, and has none.
@@ -178,7 +179,7 @@ func (d Description) orderOf(spec Spec) Order {
 	case !*spec.StartFirst:
 		return StopFirst
 	}
-	return PresetStartFirst
+	return DerivedStartFirst
 }
 
 // asksForOverlap reports whether the user is known to want a task and its successor to run at the same time.
@@ -186,7 +187,7 @@ func (s Spec) asksForOverlap() bool {
 	if s.StartFirst == nil {
 		return false
 	}
-	return s.Labels[LabelCanaries] != "" || *s.StartFirst && !facts.Filled(s.Labels).Has(facts.UpdateOrder)
+	return s.Labels[LabelCanaries] != "" || *s.StartFirst && !policy.Of(s.Labels).Derived.Has(policy.UpdateOrder)
 }
 
 // KeepsUnnamed reports whether the tasks get a replica.ID, by which they pass their unnamed volumes on.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/internal/model/replica"
 	"satld/internal/model/taskopts"
 	"satld/internal/model/volumeapi"
@@ -66,7 +66,7 @@ func TestDescribe(t *testing.T) {
 
 func TestWhichUnnamedVolumesAreKept(t *testing.T) {
 	compose := replica.NewID().Put(nil)
-	preset := map[string]string{facts.LabelFilled: facts.UpdateOrder.String()}
+	preset := map[string]string{policy.LabelDerived: policy.UpdateOrder.String()}
 	for name, c := range map[string]struct {
 		spec   Spec
 		target string // of the image's volume
@@ -91,7 +91,7 @@ func TestWhichUnnamedVolumesAreKept(t *testing.T) {
 }
 
 func TestString(t *testing.T) {
-	filled := func(name string) map[string]string { return map[string]string{facts.LabelFilled: name} }
+	filled := func(name string) map[string]string { return map[string]string{policy.LabelDerived: name} }
 	for _, c := range []struct {
 		spec Spec
 		seen Seen
@@ -102,11 +102,11 @@ func TestString(t *testing.T) {
 		{spec: Spec{Restart: &api.RestartPolicy{Condition: api.RestartOnNone}}, want: "it runs once, because it is never restarted"},
 		{spec: Spec{HostPort: 53}, want: "two of its tasks would conflict, because it has port 53 of its node"},
 		{
-			spec: Spec{StartFirst: new(false), Mounts: bind("/web.conf"), Labels: filled(facts.Recovery.String())},
+			spec: Spec{StartFirst: new(false), Mounts: bind("/web.conf"), Labels: filled(policy.Recovery.String())},
 			want: "updates interrupt it, because /web.conf is writable (if it only reads there, :ro allows updates without a stop); a new task gets 15m to start",
 		},
 		{
-			spec: Spec{StartFirst: new(true), Labels: filled(facts.UpdateOrder.String())}, seen: Seen{Unnamed: replica.Volumes{"/db": "0123"}},
+			spec: Spec{StartFirst: new(true), Labels: filled(policy.UpdateOrder.String())}, seen: Seen{Unnamed: replica.Volumes{"/db": "0123"}},
 			want: "updates interrupt it, because it keeps the unnamed volume at /db; it stays on the node with the unnamed volume at /db",
 		},
 		{

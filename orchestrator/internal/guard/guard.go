@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package guard checks each planned stop. It keeps the last serving task of a service and, with the preset,
+// Package guard checks each planned stop. It keeps the last serving task of a service and, by its policy,
 // the majority of its members.
 package guard
 

@@ -132,7 +132,7 @@ func replacesAllAtOnce(s *snapshot.Snapshot, old *snapshot.Task) bool {
 		}
 	}
 	if old.Overlaps(cause.Update) && !traits.OfTask(old.Task).Has(traits.HostPort) {
-		return replicas == 1 && s.Tasks.Any((*snapshot.Task).WaitsInPlace) // the preset's order has given way
+		return replicas == 1 && s.Tasks.Any((*snapshot.Task).WaitsInPlace) // the derived order has given way
 	}
 	return s.Rollout.Config.AtATime() >= replicas
 }

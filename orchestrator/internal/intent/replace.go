@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"satld/internal/model/condition"
-	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/internal/util/loop"
@@ -179,7 +179,7 @@ func (r Replace) stepOfSuccessor(s *snapshot.Snapshot) (step, time.Time) {
 	return stepStopFirst, at
 }
 
-// roomPatience is how long a successor waits for room that may soon be free, before the preset's order gives way.
+// roomPatience is how long a successor waits for room that may soon be free, before a derived order gives way.
 const roomPatience = task.PendingLimit / 2
 
 // placingStep returns the step of a successor without a node.
@@ -195,7 +195,7 @@ func (r Replace) placingStep(s *snapshot.Snapshot) (step, time.Time) {
 	if lacksPort || !r.overlaps() {
 		return stepShareRoom, time.Time{}
 	}
-	if !s.PresetChose(facts.UpdateOrder) {
+	if !s.Policy.Derived.Has(policy.UpdateOrder) {
 		return stepPlace, time.Time{}
 	}
 	worthWaiting := freesRoom(s) || len(s.Progress()) == 1
@@ -255,13 +255,13 @@ func (r Replace) Proven(s *snapshot.Snapshot) (proven bool, at time.Time) {
 	return true, time.Time{}
 }
 
-// provenByExit reports whether a successor follows one that has exited by design, which the preset accepts. It may never run for a whole window.
+// provenByExit reports whether a successor follows one that has exited by design, which the policy accepts. It may never run for a whole window.
 func (r Replace) provenByExit(s *snapshot.Snapshot) bool {
 	own := &r.Next.State.Rollout
 	if r.Cause.Rules().Successor != cause.InRollout || len(r.Old) == 0 || !own.Proven() {
 		return false
 	}
-	return s.HasPreset() && r.Next.Slot.Tasks.Any(func(t *snapshot.Task) bool {
+	return s.Policy.Rollout.Proves && r.Next.Slot.Tasks.Any(func(t *snapshot.Task) bool {
 		return t.Completed() && t.State.Rollout.ID == own.ID
 	})
 }

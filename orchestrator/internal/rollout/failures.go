@@ -66,10 +66,10 @@ func whyOverdue(s *snapshot.Snapshot, t *snapshot.Task) (why string, deadline ti
 	return "", deadline
 }
 
-// keepsFlapping reports whether a task with the preset is withdrawn long after it should have been proven. Each return
+// keepsFlapping reports whether a task that must prove itself is withdrawn long after it should have been proven. Each return
 // to traffic begins its window and its deadline again, so neither would end the rollout.
 func keepsFlapping(s *snapshot.Snapshot, t *snapshot.Task) bool {
-	if !t.Unproven() || t.Reported != snapshot.Withdrawn || !s.HasPreset() {
+	if !t.Unproven() || t.Reported != snapshot.Withdrawn || !s.Policy.Rollout.Proves {
 		return false
 	}
 	if !condition.Of(t.Task).Unhealthy() || t.Excused() {
@@ -209,7 +209,7 @@ func wasMeantToEnd(s *snapshot.Snapshot, t *snapshot.Task) bool {
 	}
 	publishes := t.Endpoint != nil && len(t.Endpoint.Ports) > 0
 	if task.End(t.Task) == taskstate.NoEnd {
-		return !publishes && s.HasPreset() && isWorker(t)
+		return !publishes && s.Policy.Traffic.WatchesSockets && isWorker(t)
 	}
 	// One with a port was meant to keep serving, unless it is a job.
 	return traits.TaskLifetime(t.Task).IsJob() || !publishes && !endsServer(s, t)
@@ -274,9 +274,9 @@ func firstCrashWithData(s *snapshot.Snapshot, t *snapshot.Task) bool {
 	return crashed && !followsFailure(t.Task, t.Tally())
 }
 
-// followsFailure reports whether the last of some restarts may be due to a failure. Only the preset's back-off tells that from exit code 0.
+// followsFailure reports whether the last of some restarts may be due to a failure. Only a derived back-off tells that from exit code 0.
 func followsFailure(t *api.Task, restarts restart.Tally) bool {
-	if restart.PolicyOf(t).PresetBackoff {
+	if restart.PolicyOf(t).DerivedBackoff {
 		return restarts.InRow > 0
 	}
 	return restarts.Count > 0

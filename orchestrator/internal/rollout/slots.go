@@ -197,7 +197,7 @@ func sortByUrgency(slots []*snapshot.Progress, needed snapshot.List) {
 func startSlot(s *snapshot.Snapshot, p *snapshot.Progress) intent.Replace {
 	r := replacing(s, p)
 	r.Create = s.NewTask(p.Key)
-	if s.HasPreset() && s.Rollout.Overlaps && !s.Canaries.Holds && len(p.Old) > 0 {
+	if s.Policy.Rollout.Proves && s.Rollout.Overlaps && !s.Canaries.Holds && len(p.Old) > 0 {
 		r.Create.State.Rollout.Replaces = cmp.Or(p.Old.First(isDependable), p.Old.Fittest()).ID
 	}
 	stillWaits := len(p.Last().State.Awaits) > 0

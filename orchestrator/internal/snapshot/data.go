@@ -8,7 +8,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/condition"
-	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/orchestrator/internal/specs"
@@ -20,7 +20,7 @@ import (
 
 // GuardsData reports whether a service has data, and its user has asked neither for rollbacks nor for two writers.
 func (s *Snapshot) GuardsData() bool {
-	if !s.PresetChose(facts.FailureAction) {
+	if !s.Policy.Derived.Has(policy.FailureAction) {
 		return false
 	}
 	d := traits.OfService(&s.Service.Spec, s.View.Tasks...)
@@ -99,7 +99,7 @@ func mayHaveRun(t *Task) bool {
 
 // describeData sets taskstate.Rollout.DataOf and DataFits of a new task of the service's spec.
 func (s *Snapshot) describeData(t *Draft, key Key) {
-	if s.Rollout.IsRollback() || !s.PresetChose(facts.FailureAction) {
+	if s.Rollout.IsRollback() || !s.Policy.Derived.Has(policy.FailureAction) {
 		return
 	}
 	i := slices.IndexFunc(s.Slots, func(sl *Slot) bool { return sl.Key == key })

@@ -14,6 +14,7 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
 	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/internal/model/replica"
 	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/cause"
@@ -90,7 +91,7 @@ func (s *Snapshot) taskOf(service *api.Service, key Key) *Draft {
 	t := &Draft{Task: swarm.NewTask(s.Cluster, service, key.Number, key.NodeID)}
 	t.Status.Timestamp, t.DesiredState = ptypes.MustTimestampProto(s.Now), api.TaskStateReady
 	labels := s.WithDefaults(t.ServiceAnnotations.Labels)
-	if facts.FitIn(labels).Optional() {
+	if policy.FitIn(labels).Optional() {
 		labels = s.ProbeFit().Put(labels)
 	}
 	t.ServiceAnnotations.Labels = labels
@@ -126,12 +127,12 @@ func (s *Snapshot) LooseDependencies() []depends.Dependency {
 	})
 }
 
-// The preset may take a service's probe from its image. Each task carries whether that has ever passed in
+// satld may take a service's probe from its image. Each task carries whether that has ever passed in
 // the service, so the answer outlasts the task that has passed.
 
-func (s *Snapshot) findProbeFit() (fit facts.Fit) {
+func (s *Snapshot) findProbeFit() (fit policy.Fit) {
 	for _, t := range s.View.Tasks {
-		if fit = max(fit, facts.FitIn(t.ServiceAnnotations.Labels), reportedFit(t)); fit == facts.ProbeProved {
+		if fit = max(fit, policy.FitIn(t.ServiceAnnotations.Labels), reportedFit(t)); fit == policy.ProbeProved {
 			break
 		}
 	}
@@ -139,23 +140,23 @@ func (s *Snapshot) findProbeFit() (fit facts.Fit) {
 }
 
 // reportedFit returns what the status of a task says about the probe of its image.
-func reportedFit(t *api.Task) facts.Fit {
+func reportedFit(t *api.Task) policy.Fit {
 	container := t.Spec.GetContainer()
 	if container == nil || !(healthcheck.Spec{Labels: container.Labels}).Inherits() {
-		return facts.ProbeChosen
+		return policy.ProbeChosen
 	}
 	c := condition.Of(t)
 	if t.Status.State == api.TaskStateCompleted && c.Health == condition.Pending {
-		return facts.ProbeWaived // a worker may never run for as long as the wait takes
+		return policy.ProbeWaived // a worker may never run for as long as the wait takes
 	}
 	if t.Status.State != api.TaskStateRunning || !condition.In(&t.Status) {
-		return facts.ProbeUntried
+		return policy.ProbeUntried
 	}
 	switch {
 	case c.Waived:
-		return facts.ProbeWaived
+		return policy.ProbeWaived
 	case c.Unprobed, c.Stop != condition.Live, c.Health == condition.Pending: // only a live task reports Unprobed
-		return facts.ProbeUntried
+		return policy.ProbeUntried
 	}
-	return facts.ProbeProved
+	return policy.ProbeProved
 }

@@ -11,7 +11,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/condition"
 	"satld/internal/model/facts"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/restart"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/traits"
@@ -67,7 +67,7 @@ func (t *Task) ExcusedBy() string {
 
 // missedArrival returns the arrival that a new task has started too early for, or the zero value.
 func (t *Task) missedArrival() arrival {
-	budgetIsStrict := restart.PolicyOf(t.Task).Max > 0 && !t.s.HasPreset()
+	budgetIsStrict := restart.PolicyOf(t.Task).Max > 0 && !t.s.Policy.Restart.ExcusesStarts
 	if t.Outdated || budgetIsStrict {
 		return arrival{}
 	}
@@ -180,13 +180,13 @@ func isProbed(t *Task) bool {
 	return err == nil && p.GatesRunning && !c.Unprobed && !c.Waived
 }
 
-// hasNoClients reports whether a task listens on no port. Its node only says so with the preset, so without that its spec decides.
+// hasNoClients reports whether a task listens on no port. Unless its node watches its sockets, its spec decides.
 func hasNoClients(t *Task) bool {
 	if c := condition.Of(t.Task); c.NoListener || c.Ports != nil {
 		return true
 	}
 	publishes := t.Endpoint != nil && len(t.Endpoint.Ports) > 0
-	return !t.s.HasPreset() && !publishes && !mayBeMeantToLast(t)
+	return !t.s.Policy.Traffic.WatchesSockets && !publishes && !mayBeMeantToLast(t)
 }
 
 // mayBeMeantToLast reports whether neither the restart policy of a task nor a brief run shows that it is meant to end.
@@ -201,7 +201,7 @@ func (t *Task) WasServer() bool {
 	if !mayHaveRun(t) || !task.Served(t.Task) {
 		return false
 	}
-	isWatched := preset.In(t.ServiceAnnotations.Labels) && !traits.OfTask(t.Task).Has(traits.HostNetwork) // by its node
+	isWatched := policy.Of(t.ServiceAnnotations.Labels).Traffic.WatchesSockets && !traits.OfTask(t.Task).Has(traits.HostNetwork) // by its node
 	return isProbed(t) || isWatched && !hasNoClients(t)
 }
 

@@ -66,7 +66,7 @@ func predatesSpec(t *Task) bool {
 	return own != nil && wanted != nil && own.Index < wanted.Index
 }
 
-// mustStopFirst reports whether the description of the service, with what a task's node has seen, rules out the preset's order.
+// mustStopFirst reports whether the description of the service, with what a task's node has seen, rules out the derived order.
 func mustStopFirst(t *Task) bool {
 	s := t.s
 	if s.Migration {

@@ -9,12 +9,12 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/condition"
-	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/internal/model/revision"
 	"satld/internal/model/rolloutstate"
 )
 
-// This file decides which new tasks need a window. With the preset, a rollout proves its release, and not each replica.
+// This file decides which new tasks need a window. With a derived window, a rollout proves its release, and not each replica.
 //
 // For example, six replicas are updated. The first new task serves for the whole window. The other five are then proven
 // as soon as they accept clients. If the first one was overloaded while it warmed up, each of them gets the window too.
@@ -51,13 +51,13 @@ func (s *Snapshot) isTroubled() bool {
 	return slices.ContainsFunc(s.Progress(), func(p *Progress) bool { return s.began(p) && p.New.isTroubled() })
 }
 
-// ProvesOnce reports whether the preset has chosen the rollout's window, and tasks are replaced without a gap.
+// ProvesOnce reports whether satld has chosen the rollout's window, and tasks are replaced without a gap.
 func (s *Snapshot) ProvesOnce() bool {
-	window := facts.UpdateMonitor
+	window := policy.UpdateMonitor
 	if s.Rollout.IsRollback() {
-		window = facts.RollbackMonitor
+		window = policy.RollbackMonitor
 	}
-	if !s.Rollout.Active() || s.Canaries.Holds || !s.PresetChose(window) || s.Rollout.Config.Delayed {
+	if !s.Rollout.Active() || s.Canaries.Holds || !s.Policy.Derived.Has(window) || s.Rollout.Config.Delayed {
 		return false
 	}
 	return s.Rollout.Overlaps && !s.HasMembers()
@@ -79,7 +79,7 @@ func (s *Snapshot) returnsToCompleted() bool {
 
 // FollowsProof reports whether a sound successor needs no window. old are the tasks that it replaces.
 func (t *Task) FollowsProof(old List) bool {
-	followsGap := len(old) == 0 && t.s.Rollout.Updating() // as when the preset's order has given way
+	followsGap := len(old) == 0 && t.s.Rollout.Updating() // as when the derived order has given way
 	if !t.s.InWaves() || followsGap || mustStopFirst(t) || t.LacksPortOf(old) {
 		return false
 	}
@@ -108,7 +108,7 @@ func publishes(t *Task, matches func(condition.Port) bool) bool {
 	})
 }
 
-// AwaitsPort reports whether a new task with the preset listens on none of its published ports, while its
+// AwaitsPort reports whether a new task with watched sockets listens on none of its published ports, while its
 // predecessor does. Stopping that would be an outage.
 func (t *Task) AwaitsPort() bool {
 	if t.State.Rollout.Replaces == "" || !t.Unproven() || !t.Runs() {

@@ -149,14 +149,14 @@ func (sl *Slot) failure() (found *Task) {
 // Explained reports whether a failed task says why it failed.
 func Explained(t *Task) bool { return t.Reported == Ended || t.State.Rollout.FailureReason != "" }
 
-// StaysWatched reports whether a task can fail its update although it is proven, as with the preset. A successor that
+// StaysWatched reports whether a task can fail its update although it is proven. A successor that
 // has never passed cannot: it follows the loss of a node, which may be the cause.
 func StaysWatched(t *Task) bool {
 	own, r := &t.State.Rollout, &t.s.Rollout
 	if !r.Active() || r.Trigger == rolloutstate.Automatic || own.ID != r.ID || !own.Proven() {
 		return false
 	}
-	return task.Served(t.Task) && t.s.HasPreset() && !t.Excused()
+	return task.Served(t.Task) && t.s.Policy.Rollout.Proves && !t.Excused()
 }
 
 // markRelapses finds the slots whose proven task is unhealthy. A mere withdrawal only counts if it began

@@ -28,7 +28,7 @@ func (q Quorum) Lost() bool { return len(q.Serving) < q.Needed }
 func (s *Snapshot) HasMembers() bool { return traits.OfService(&s.Service.Spec).Members }
 
 func (s *Snapshot) findQuorum() (q Quorum) {
-	if s.Replicas < fewestMembers || !s.HasMembers() || !s.HasPreset() {
+	if s.Replicas < fewestMembers || !s.HasMembers() || !s.Policy.Rollout.KeepsMajority {
 		return Quorum{}
 	}
 	for _, sl := range s.Slots {

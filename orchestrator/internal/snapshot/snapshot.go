@@ -7,16 +7,14 @@
 package snapshot
 
 import (
-	"maps"
 	"sync"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 	swarm "github.com/moby/swarmkit/v2/manager/orchestrator"
 
-	"satld/healthcheck"
 	"satld/internal/model/facts"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/revision"
 	"satld/orchestrator/internal/placement"
 	"satld/orchestrator/internal/specs"
@@ -27,6 +25,8 @@ import (
 type Snapshot struct {
 	view.View
 	Now time.Time
+	// Policy is the service's, with what it inherits from the cluster.
+	Policy policy.Policy
 
 	Tasks List    // in the order of the view
 	Slots []*Slot // those that have tasks, sorted by key
@@ -53,7 +53,7 @@ type Snapshot struct {
 	// Quorum returns the state of the service's members.
 	Quorum func() Quorum
 	// ProbeFit returns the most that any task knows about the probe of the image.
-	ProbeFit func() facts.Fit
+	ProbeFit func() policy.Fit
 	// InWaves reports whether the rollout has proven its release, so that further tasks need no window. See pace.go.
 	InWaves func() bool
 	// lasted reports whether a task of the service has run for longer than facts.BriefRun.
@@ -67,6 +67,9 @@ type Snapshot struct {
 // Bare returns a snapshot that only has the tasks, in their slots and with their reported roles. The service may be nil.
 func Bare(v view.View, now time.Time) *Snapshot {
 	s := &Snapshot{View: v, Now: now, Tasks: make(List, len(v.Tasks))}
+	if v.Service != nil {
+		s.Policy = policy.Of(s.WithDefaults(v.Service.Spec.Annotations.Labels))
+	}
 	tasks := make([]Task, len(v.Tasks)) // one allocation for all
 	for i, t := range v.Tasks {
 		tasks[i] = s.wrap(t)
@@ -114,33 +117,12 @@ func (s *Snapshot) ScaledToZero() bool { return !s.Global && s.Replicas == 0 }
 // Stopped reports whether the user wants no task to run. Constraints that merely fit no node may be a mistake.
 func (s *Snapshot) Stopped() bool { return facts.Stopped(&s.Service.Spec) }
 
-// HasPreset reports whether the service has the preset, by its own label or the cluster's.
-func (s *Snapshot) HasPreset() bool {
-	return preset.In(s.WithDefaults(s.Service.Spec.Annotations.Labels))
-}
-
-// PresetChose reports whether a setting of the service is the preset's, and not the user's.
-func (s *Snapshot) PresetChose(setting facts.Settings) bool {
-	return facts.Filled(s.Service.Spec.Annotations.Labels).Has(setting)
-}
-
 // WithDefaults returns the labels of a service, with the cluster's defaults for those that it lacks.
 func (s *Snapshot) WithDefaults(labels map[string]string) map[string]string {
 	if s.Cluster == nil {
 		return labels
 	}
-	cluster, all := s.Cluster.Spec.Annotations.Labels, map[string]string{}
-	if preset.In(cluster) && labels[preset.Label] == "" {
-		all[preset.Label] = preset.Production
-	}
-	if eject := cluster[healthcheck.LabelEject]; eject == "true" || eject == "" && preset.In(all) {
-		all[healthcheck.LabelEject] = "true"
-	}
-	if len(all) == 0 {
-		return labels
-	}
-	maps.Copy(all, labels)
-	return all
+	return policy.Inherited(labels, s.Cluster.Spec.Annotations.Labels)
 }
 
 // Concluding returns the history in which the service's current revision has an outcome, for a write of the service's next value.

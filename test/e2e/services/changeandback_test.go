@@ -17,7 +17,7 @@ import (
 	"pgregory.net/rapid"
 
 	"satld/internal/model/facts"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/test/e2e/internal/harness"
 )
 
@@ -38,7 +38,7 @@ volumes: {data: }
 // edit is a change with `service update`, and the way back.
 type edit struct {
 	change, back string
-	chooses      facts.Settings // it has no way back to "unset", so these are the user's from then on
+	chooses      policy.Settings // it has no way back to "unset", so these are the user's from then on
 }
 
 // editsOf returns the edits of a service. Its spec has Docker's defaults.
@@ -60,14 +60,14 @@ func editsOf(spec swarm.ServiceSpec) []edit {
 		{change: "--restart-delay 1s", back: fmt.Sprint("--restart-delay ", *restart.Delay)},
 		{change: "--restart-max-attempts 3", back: "--restart-max-attempts 0"},
 		{change: "--restart-window 1h", back: "--restart-window 0s"},
-		{change: "--restart-condition any", back: fmt.Sprint("--restart-condition ", restart.Condition), chooses: facts.RestartCondition},
-		{change: "--restart-condition none", back: fmt.Sprint("--restart-condition ", restart.Condition), chooses: facts.RestartCondition},
+		{change: "--restart-condition any", back: fmt.Sprint("--restart-condition ", restart.Condition), chooses: policy.RestartCondition},
+		{change: "--restart-condition none", back: fmt.Sprint("--restart-condition ", restart.Condition), chooses: policy.RestartCondition},
 	}
 	if spec.Mode.ReplicatedJob != nil {
 		return append(edits, edit{change: "--label-add satl.schedule=@monthly", back: "--label-add satl.schedule=@yearly"})
 	}
-	edits = append(edits, rolloutEdits("update", spec.UpdateConfig, facts.UpdateOrder, facts.FailureAction, facts.UpdateMonitor)...)
-	edits = append(edits, rolloutEdits("rollback", spec.RollbackConfig, facts.RollbackOrder, 0, facts.RollbackMonitor)...)
+	edits = append(edits, rolloutEdits("update", spec.UpdateConfig, policy.UpdateOrder, policy.FailureAction, policy.UpdateMonitor)...)
+	edits = append(edits, rolloutEdits("rollback", spec.RollbackConfig, policy.RollbackOrder, 0, policy.RollbackMonitor)...)
 	labelled := []string{"--eject=false", "--dns-vip=false", "--drain=1s", "--update-canaries=1"}
 	if restart.Condition != swarm.RestartPolicyConditionNone {
 		labelled = append(labelled, "--restart-max-delay=1m", "--restart-max-delay=2m")
@@ -92,8 +92,8 @@ func editsOf(spec swarm.ServiceSpec) []edit {
 	return edits
 }
 
-func rolloutEdits(kind string, c *swarm.UpdateConfig, order, action, monitor facts.Settings) []edit {
-	flag := func(name, value, before string, chooses facts.Settings) edit {
+func rolloutEdits(kind string, c *swarm.UpdateConfig, order, action, monitor policy.Settings) []edit {
+	flag := func(name, value, before string, chooses policy.Settings) edit {
 		return edit{change: fmt.Sprintf("--%s-%s %s", kind, name, value), back: fmt.Sprintf("--%s-%s %s", kind, name, before), chooses: chooses}
 	}
 	return []edit{
@@ -142,7 +142,7 @@ func TestChangeAndBack(t *testing.T) {
 		want := withDefaults(name)
 		e := rapid.SampledFrom(editsOf(want)).Draw(t, "edit")
 		facts.Choose(&want, e.chooses)
-		if strings.HasSuffix(e.back, "-parallelism 1") && preset.In(want.Labels) { // that has no way back to "unset" either
+		if strings.HasSuffix(e.back, "-parallelism 1") && policy.Of(want.Labels).Probe.ShortTimes { // that has no way back to "unset" either
 			chosen := facts.OfRequest(&want)
 			chosen.OneByOne = true
 			chosen.Settle(&want, nil)

@@ -5,13 +5,13 @@ package apiclient
 import (
 	"context"
 
-	"github.com/docker/docker/client"
+	"satld/internal/model/policy"
 
-	"satld/internal/model/preset"
+	"github.com/docker/docker/client"
 )
 
 // ClusterHasPreset reports whether the cluster gives its services a preset.
 func ClusterHasPreset(ctx context.Context, docker client.SwarmAPIClient) bool {
 	cluster, err := docker.SwarmInspect(ctx) // there may be none yet, and the next request reports any other error
-	return err == nil && preset.In(cluster.Spec.Labels)
+	return err == nil && policy.Of(cluster.Spec.Labels).Level == policy.Full
 }

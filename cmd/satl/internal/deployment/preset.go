@@ -5,9 +5,9 @@ package deployment
 import (
 	"maps"
 
-	composetypes "github.com/docker/cli/cli/compose/types"
+	"satld/internal/model/policy"
 
-	"satld/internal/model/preset"
+	composetypes "github.com/docker/cli/cli/compose/types"
 )
 
 // AddPreset gives a service of a file a preset, unless name is empty or the service names its own.
@@ -15,7 +15,7 @@ func AddPreset(s *composetypes.ServiceConfig, name string) {
 	if name == "" {
 		return
 	}
-	labels := composetypes.Labels{preset.Label: name}
+	labels := composetypes.Labels{policy.Label: name}
 	maps.Copy(labels, s.Deploy.Labels)
 	s.Deploy.Labels = labels
 }

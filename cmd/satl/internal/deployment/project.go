@@ -17,7 +17,7 @@ import (
 	"satld/cmd/satl/internal/lifecycle"
 	"satld/cmd/satl/internal/output"
 	"satld/cmd/satl/internal/projectimage"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 	"satld/internal/model/taskopts"
 )
 
@@ -106,7 +106,7 @@ func checkKeepsOptions(p *compose.Project, deployed []swarm.Service) error {
 func addPresetToNew(p *compose.Project, deployed []swarm.Service) {
 	for i, s := range p.Stack.Services {
 		if !slices.ContainsFunc(deployed, func(d swarm.Service) bool { return d.Spec.Name == p.Name+"_"+s.Name }) {
-			AddPreset(&p.Stack.Services[i], preset.Production)
+			AddPreset(&p.Stack.Services[i], policy.Production)
 		}
 	}
 }

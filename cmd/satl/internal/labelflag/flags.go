@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"satld/cmd/satl/internal/cmdtree"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 )
 
 // Flag is a flag that sets one of satld's labels. The daemon reads only the labels,
@@ -44,7 +44,7 @@ const (
 
 // ServiceFlags are the label flags of services.
 var ServiceFlags = withReadyFlags([]Flag{
-	{Name: "preset", Label: preset.Label, Service: true, value: "production|none", usage: PresetUsage},
+	{Name: "preset", Label: policy.Label, Service: true, value: "production|none", usage: PresetUsage},
 	{Name: "health-http", Label: labelHTTP, kind: true, value: "path", usage: "Probe by HTTP: GET this path, such as /health"},
 	{Name: "health-port", Label: labelHTTP + ".port", value: "port", usage: "Container port for --health-http or --health-https (default: target of the first published port)"},
 	{Name: "health-pass", Label: labelHTTP + ".pass", value: "codes", usage: "HTTP status codes that pass, such as 200-399"},

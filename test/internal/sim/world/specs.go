@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/internal/model/replica"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/store/storepeek"
@@ -146,7 +147,7 @@ func (s *service) read(stored *api.Service) {
 // readFilled notes a rollback to a revision that the preset has filled in for another number of replicas. That
 // changes the spec of the tasks, even if the operator's settings are the same.
 func (s *service) readFilled(stored *api.Service) {
-	filled := facts.Filled(stored.Spec.Annotations.Labels).Has(facts.ReplaceAfter)
+	filled := policy.Of(stored.Spec.Annotations.Labels).Derived.Has(policy.ReplaceAfter)
 	if filled != s.filledForSole && s.askedBack {
 		for _, p := range s.processes {
 			p.outdated = true

@@ -21,7 +21,7 @@ import (
 	"satld/cmd/satl/internal/projectimage"
 	"satld/cmd/satl/internal/taskrun"
 	"satld/internal/model/oneoff"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 )
 
 // composeRun is one run of `satl compose run`.
@@ -111,7 +111,7 @@ func (r *composeRun) prepare(ctx context.Context, source *compose.Source, servic
 func keepPresets(p *compose.Project, deployed []swarm.Service) {
 	for _, old := range deployed {
 		if i := slices.IndexFunc(p.Stack.Services, func(s composetypes.ServiceConfig) bool { return s.Name == deploy.Key(old.Spec) }); i >= 0 {
-			deployment.AddPreset(&p.Stack.Services[i], old.Spec.Labels[preset.Label])
+			deployment.AddPreset(&p.Stack.Services[i], old.Spec.Labels[policy.Label])
 		}
 	}
 }

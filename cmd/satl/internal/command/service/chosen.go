@@ -15,26 +15,27 @@ import (
 	"satld/cmd/satl/internal/cmdtree"
 	"satld/cmd/satl/internal/labelflag"
 	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 )
 
 // The settings that satld may have chosen, by the flags and labels with which a user sets them.
 var (
-	settingsOfFlags = map[string]facts.Settings{
-		"update-order":          facts.UpdateOrder,
-		"update-failure-action": facts.FailureAction,
-		"update-monitor":        facts.UpdateMonitor,
-		"rollback-order":        facts.RollbackOrder,
-		"rollback-monitor":      facts.RollbackMonitor,
-		"restart-condition":     facts.RestartCondition,
+	settingsOfFlags = map[string]policy.Settings{
+		"update-order":          policy.UpdateOrder,
+		"update-failure-action": policy.FailureAction,
+		"update-monitor":        policy.UpdateMonitor,
+		"rollback-order":        policy.RollbackOrder,
+		"rollback-monitor":      policy.RollbackMonitor,
+		"restart-condition":     policy.RestartCondition,
 	}
-	settingsOfLabels = map[string]facts.Settings{
-		labelflag.LabelEject:        facts.Eject,
-		labelflag.LabelNameVIP:      facts.NameVIP,
-		"satl.restart.max-delay":    facts.MaxDelay,
-		"satl.health.inherit":       facts.Inherit,
-		"satl.health.start-limit":   facts.StartLimit | facts.Recovery,
-		"satl.health.replace-after": facts.ReplaceAfter,
-		"satl.ready.start-limit":    facts.ReadyStartLimit,
+	settingsOfLabels = map[string]policy.Settings{
+		labelflag.LabelEject:        policy.Eject,
+		labelflag.LabelNameVIP:      policy.NameVIP,
+		"satl.restart.max-delay":    policy.MaxDelay,
+		"satl.health.inherit":       policy.Inherit,
+		"satl.health.start-limit":   policy.StartLimit | policy.Recovery,
+		"satl.health.replace-after": policy.ReplaceAfter,
+		"satl.ready.start-limit":    policy.ReadyStartLimit,
 	}
 )
 
@@ -46,7 +47,7 @@ func markChosen(root *cobra.Command, docker *command.DockerCli) {
 	})
 }
 
-func chosenBy(cmd *cobra.Command) (chosen facts.Settings) {
+func chosenBy(cmd *cobra.Command) (chosen policy.Settings) {
 	for flag, settings := range settingsOfFlags {
 		if cmd.Flags().Changed(flag) {
 			chosen |= settings
@@ -63,7 +64,7 @@ func chosenBy(cmd *cobra.Command) (chosen facts.Settings) {
 
 type withChosen struct {
 	client.APIClient
-	chosen facts.Settings
+	chosen policy.Settings
 	given  func(flag string) bool
 }
 

@@ -13,7 +13,7 @@ import (
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/cmdtree"
 	"satld/internal/model/facts"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 )
 
 // leaveOrderUnset keeps `service create` from filling in Docker's defaults beside other flags for updates. The
@@ -58,8 +58,8 @@ func givesOneByOne(spec swarm.ServiceSpec, given func(flag string) bool) bool {
 }
 
 func (c withoutOrder) hasPreset(ctx context.Context, spec swarm.ServiceSpec) bool {
-	if spec.Labels[preset.Label] != "" {
-		return preset.In(spec.Labels)
+	if spec.Labels[policy.Label] != "" {
+		return policy.Of(spec.Labels).Level == policy.Full
 	}
 	return apiclient.ClusterHasPreset(ctx, c)
 }

@@ -9,7 +9,7 @@ import (
 
 	"satld/cmd/satl/internal/cmdtree"
 	"satld/cmd/satl/internal/labelflag"
-	"satld/internal/model/preset"
+	"satld/internal/model/policy"
 )
 
 // addClusterDefaults lets swarm update set the cluster's defaults for labels of services.
@@ -20,7 +20,7 @@ func addClusterDefaults(update *cobra.Command, docker command.Cli) {
 	update.Flags().Var(&labelflag.Value{TypeName: "production|none"}, "preset", "Give services the recommended settings"+unless)
 	setClusterLabel(update, docker, "dns-vip", labelflag.LabelNameVIP)
 	setClusterLabel(update, docker, "eject", labelflag.LabelEject)
-	setClusterLabel(update, docker, "preset", preset.Label)
+	setClusterLabel(update, docker, "preset", policy.Label)
 }
 
 // setClusterLabel makes a flag set a label of the cluster.

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package facts
+package policy
 
-import "maps"
+import (
+	"maps"
+	"slices"
+	"strings"
+)
 
-// Fit is what is known about a probe that the preset has taken from an image. A later value overrules an earlier one.
+// Fit is what is known about a probe that satld has taken from an image. A later value overrules an earlier one.
 type Fit int
 
 // Records hold the numbers, so they never change.
@@ -15,7 +19,7 @@ const (
 	ProbeProved             // a task of this service has passed it
 )
 
-// The leader adds these to LabelFilled in a task's copy of its service's labels, where nodes look for them. No spec has them.
+// The leader adds these to LabelDerived in a task's copy of its service's labels, where nodes look for them. No spec has them.
 const (
 	waivedMark = "health-inherit-waived"
 	provedMark = "health-inherit-proved"
@@ -23,12 +27,12 @@ const (
 
 // FitIn returns what the labels of a service, or a task's copy of them, say about its probe.
 func FitIn(labels map[string]string) Fit {
-	switch {
-	case !Filled(labels).Has(Inherit):
+	switch items := strings.Split(labels[LabelDerived], ","); {
+	case !Of(labels).Derived.Has(Inherit):
 		return ProbeChosen
-	case lists(labels[LabelFilled], provedMark):
+	case slices.Contains(items, provedMark):
 		return ProbeProved
-	case lists(labels[LabelFilled], waivedMark):
+	case slices.Contains(items, waivedMark):
 		return ProbeWaived
 	}
 	return ProbeUntried
@@ -53,6 +57,6 @@ func (f Fit) Put(labels map[string]string) map[string]string {
 		mark = provedMark
 	}
 	labels = maps.Clone(labels)
-	labels[LabelFilled] += "," + mark
+	labels[LabelDerived] += "," + mark
 	return labels
 }
