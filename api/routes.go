@@ -72,7 +72,7 @@ func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher)
 	}
 	watcher.Services, watcher.Status = svc, examiner.Status
 	mon := &monitoring.Handler{Cluster: c, Containers: cfg.Containers, Recorder: cfg.History, Deploys: cfg.Deploys, Examiner: examiner, Log: log}
-	try := &trials.Handler{Cluster: c, Gate: gate, Images: cfg.Images, Try: cfg.TryProbes}
+	try := &trials.Handler{Cluster: c, Gate: gate, Admit: checker, Try: cfg.TryProbes}
 	once := &oneoffs.Handler{
 		Cluster: c, Gate: gate, Admit: checker, Writer: svc.Writer, CopyImage: cfg.VolumeOps.CopyImage, Create: cfg.CreateOneOff, Grant: cfg.GrantAddress,
 	}

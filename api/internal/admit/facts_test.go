@@ -34,7 +34,7 @@ func TestMarkOfNoRestartKeyIsNoSetting(t *testing.T) {
 		"window":             {func(s *swarm.ServiceSpec) { s.TaskTemplate.RestartPolicy.Window = new(time.Hour) }, time.Hour, true},
 		"no window":          {func(s *swarm.ServiceSpec) { s.TaskTemplate.RestartPolicy.Window = nil }, 60001 * time.Millisecond, true},
 		"condition":          {func(s *swarm.ServiceSpec) { s.TaskTemplate.RestartPolicy.Condition = "any" }, 0, false},
-		"the same condition": {func(s *swarm.ServiceSpec) { facts.Choose(s, policy.RestartCondition) }, 0, false},
+		"the same condition": {func(s *swarm.ServiceSpec) { facts.ChooseRestart(s) }, 0, false},
 	} {
 		spec := presetSpec(t, "", "")
 		facts.MarkMayComplete(spec)
@@ -107,7 +107,8 @@ func TestChosenValueIsNoGuess(t *testing.T) {
 	if !guess.In(shown.Labels).ReplaceAfter {
 		t.Fatalf("labels %v", shown.Labels)
 	}
-	facts.Choose(shown, policy.ReplaceAfter)
+	DeclareForFlags(shown)
+	shown.TaskTemplate.ContainerSpec.Labels[labelReplaceAfter] = "5m"
 	service, shown = storeWithPreset(t, shown, service, production)
 	if guess.In(shown.Labels).ReplaceAfter || shown.TaskTemplate.ContainerSpec.Labels[labelReplaceAfter] != "5m" {
 		t.Errorf("after the choice: %v", &service.Spec)
@@ -143,16 +144,17 @@ func TestPresetLeavesNoSettingBehind(t *testing.T) {
 }
 
 func TestStartFirstReturnsUnlessStopFirstWasChosen(t *testing.T) {
-	for _, chosen := range []policy.Settings{0, policy.UpdateOrder} {
+	for _, chosen := range []string{"", swarm.UpdateOrderStopFirst} {
 		service, shown := storeWithPreset(t, presetSpec(t, presetProbe, ""), nil, production)
 		shown.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeVolume, Source: "data", Target: "/data"}}
 		service, shown = storeWithPreset(t, shown, service, production)
-		facts.Choose(shown, chosen)
+		DeclareForFlags(shown)
+		shown.UpdateConfig.Order = chosen
 		service, shown = storeWithPreset(t, shown, service, production)
 		shown.TaskTemplate.ContainerSpec.Mounts = nil
 		warnings := presetTarget{ServiceSpec: shown, current: service}.apply()
 		warned := strings.Contains(strings.Join(warnings, "\n"), "order to start-first")
-		if want := chosen == 0; startsFirst(shown.UpdateConfig) != want || warned != want {
+		if want := chosen == ""; startsFirst(shown.UpdateConfig) != want || warned != want {
 			t.Errorf("chosen %q: order %s, warnings %q", chosen, shown.UpdateConfig.Order, warnings)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
@@ -30,8 +31,8 @@ type presetTarget struct {
 	onHost  bool              // its tasks are in the host's network
 }
 
-// ApplyPreset writes the defaults of the service's or the cluster's preset into a spec, and removes those
-// that no longer apply. It also settles the service's facts.Record. current is the service to update, nil at creation.
+// ApplyPreset derives the policy of a service, and writes it into the spec that is about to be stored. Declare is its
+// inverse. It also settles the service's facts.Record. current is the service to update, nil at creation.
 func (k *Checker) ApplyPreset(spec *swarm.ServiceSpec, current *api.Service) (warnings []string) {
 	t := presetTarget{ServiceSpec: spec, current: current, cluster: k.clusterLabels()}
 	if t.wanted() {
@@ -51,70 +52,94 @@ func (k *Checker) clusterLabels() (labels map[string]string) {
 	return labels
 }
 
+// wanted reports whether the service has the preset. One that has got it from the cluster keeps it.
 func (t presetTarget) wanted() bool {
-	return cmp.Or(t.Labels[policy.Label], t.cluster[policy.Label]) == policy.Production
+	if named := t.Labels[policy.Label]; named != "" {
+		return named == policy.Production
+	}
+	return t.cluster[policy.Label] == policy.Production || facts.Unset(t.storedLabels()).Has(policy.Preset)
 }
 
 // hadPreset reports whether the stored spec has all defaults of the preset.
-func (t presetTarget) hadPreset() bool {
-	return t.current != nil && policy.Of(t.current.Spec.Annotations.Labels).Level == policy.Full
-}
+func (t presetTarget) hadPreset() bool { return policy.Of(t.storedLabels()).Level == policy.Full }
 
 func (t presetTarget) apply() (warnings []string) {
-	c := t.TaskTemplate.ContainerSpec
-	if c == nil {
+	if t.TaskTemplate.ContainerSpec == nil {
 		return nil // admitRuntime refuses it
 	}
 	t.Labels = maps.Clone(t.Labels) // the other specs of a deploy see these
-	overlapped, record := startsFirst(t.UpdateConfig), facts.OfRequest(t.ServiceSpec)
-	touched := record.Filled|record.Unset != 0
-	if touched {
-		t.removeFilled(record)
-	}
+	record := facts.OfRequest(t.ServiceSpec)
+	oneByOne := record.OneByOne || t.asksOneByOne()
+	Declare(t.ServiceSpec)
 	complete := t.wanted() && t.mayReplaceTasks()
-	if complete {
-		putLabel(&t.Labels, policy.Label, policy.Production)
-	}
 	applies := t.wanted() && !hasJobMode(t.ServiceSpec)
-	record.OneByOne = applies && (record.OneByOne || t.asksOneByOne(record))
-	record.Filled = 0
+	record.OneByOne, record.Filled, record.Unset = applies && oneByOne, 0, 0
+	if complete && t.Labels[policy.Label] == "" {
+		putLabel(&t.Labels, policy.Label, policy.Production)
+		record.Unset = policy.Preset
+	}
 	record.Settle(t.ServiceSpec, t.storedSpec()) // the defaults depend on the user's own settings only
 	if applies {
 		record.Filled = t.fill(complete)
 	}
-	beginsToOverlap := (record.Unset & record.Filled).Has(policy.UpdateOrder)
-	if touched || applies {
-		record.Unset = t.unsetChoices()
+	if applies && complete {
+		record.Unset |= shortenTimes(t.ServiceSpec)
+	}
+	if applies || facts.Unchosen(t.storedLabels()) != 0 {
+		record.Unset |= t.unsetChoices()
 	}
 	record.Settle(t.ServiceSpec, t.storedSpec())
-	if !applies {
-		return nil
-	}
-	if complete {
-		c.Healthcheck, _ = healthcheck.TightenSpec(c.Healthcheck, c.Labels)
-	}
-	if overlapped && !startsFirst(t.UpdateConfig) {
+	switch before := t.storedLabels(); {
+	case !applies:
+	case policy.Of(before).Derived.Has(policy.UpdateOrder) && record.Unset.Has(policy.UpdateOrder):
 		return []string{fmt.Sprintf("service %s: the preset changes its order to stop-first, because two of its tasks may now conflict: "+
 			"if they do not, set start-first again%s", t.Name, how(t.ServiceSpec, startFirst))}
-	}
-	if beginsToOverlap {
+	case facts.Unset(before).Has(policy.UpdateOrder) && record.Filled.Has(policy.UpdateOrder):
 		return []string{fmt.Sprintf("service %s: the preset changes its order to start-first: "+
 			"if two of its tasks must never run at once, set stop-first%s", t.Name, how(t.ServiceSpec, stopFirst))}
-	}
-	if complete && !t.hadPreset() {
+	case complete && !t.hadPreset():
 		return t.overruled()
 	}
 	return nil
 }
 
 // asksOneByOne reports whether a parallelism of 1 may be the user's. Docker's clients also send that value for an unset one.
-func (t presetTarget) asksOneByOne(record facts.Record) bool {
-	if echoed := record.Filled|record.Unset != 0; !echoed {
+func (t presetTarget) asksOneByOne() bool {
+	if echoed := facts.Unchosen(t.Labels) != 0; !echoed {
 		return facts.HasParallelismOne(t.ServiceSpec) && !facts.DeniesOneByOne(t.ServiceSpec)
 	}
 	stored := t.storedSpec()
 	wasOther := stored != nil && stored.Update != nil && stored.Update.Parallelism != 1
 	return wasOther && (t.UpdateConfig == nil || t.UpdateConfig.Parallelism == 1)
+}
+
+// shortenTimes gives the probe the times of a published service, and returns those that it has set. For a service
+// that is published, the specification writes them into the spec.
+func shortenTimes(spec *swarm.ServiceSpec) (shortened policy.Settings) {
+	c := spec.TaskTemplate.ContainerSpec
+	before := *cmp.Or(c.Healthcheck, &container.HealthConfig{})
+	var applied string
+	if c.Healthcheck, applied = healthcheck.TightenSpec(c.Healthcheck, c.Labels); applied == "" || len(publishedPorts(spec)) > 0 {
+		return 0
+	}
+	if before.Interval != c.Healthcheck.Interval {
+		shortened |= policy.Interval
+	}
+	if before.Timeout != c.Healthcheck.Timeout {
+		shortened |= policy.Timeout
+	}
+	if before.Retries != c.Healthcheck.Retries {
+		shortened |= policy.Retries
+	}
+	return shortened
+}
+
+// storedLabels returns the labels of the service to update, or nil.
+func (t presetTarget) storedLabels() map[string]string {
+	if t.current == nil {
+		return nil
+	}
+	return t.current.Spec.Annotations.Labels
 }
 
 // storedSpec returns the spec of the service to update, or nil.
@@ -125,7 +150,7 @@ func (t presetTarget) storedSpec() *api.ServiceSpec {
 	return &t.current.Spec
 }
 
-// unsetChoices returns facts.Record.Unset.
+// unsetChoices returns the unset settings for which the store has Docker's defaults.
 func (t presetTarget) unsetChoices() (unset policy.Settings) {
 	if u := t.UpdateConfig; u != nil && u.Order == "" {
 		unset |= policy.UpdateOrder
@@ -150,24 +175,6 @@ func (t presetTarget) fill(complete bool) (filled policy.Settings) {
 		}
 	}
 	return filled
-}
-
-// removeFilled leaves the spec with only the user's own settings.
-func (t presetTarget) removeFilled(record facts.Record) {
-	for _, d := range presetDefaults {
-		if record.Filled.Has(d.name) {
-			d.remove(t.ServiceSpec)
-		}
-		if record.Unset.Has(d.name) && d.reset != nil {
-			d.reset(t.ServiceSpec)
-		}
-	}
-	if u := t.UpdateConfig; u != nil && *u == (swarm.UpdateConfig{Parallelism: 1}) {
-		t.UpdateConfig = nil
-	}
-	if r := t.RollbackConfig; r != nil && *r == (swarm.UpdateConfig{Parallelism: 1, FailureAction: swarm.UpdateFailureActionPause}) {
-		t.RollbackConfig = nil
-	}
 }
 
 // mayReplaceTasks reports whether the preset may change the tasks' template. The cluster's preset restarts nothing,

@@ -179,7 +179,7 @@ func (t presetTarget) recoversData() bool {
 		return false
 	}
 	// The choice of start-first alone must not replace the tasks, which would run two of them on the data.
-	recovered := t.hadPreset() && t.keepsMounts() && policy.Of(t.current.Spec.Annotations.Labels).Derived.Has(policy.Recovery)
+	recovered := t.hadPreset() && t.keepsMounts() && policy.Of(t.storedLabels()).Derived.Has(policy.Recovery)
 	return recovered || !t.updatesStartFirst()
 }
 
@@ -188,7 +188,7 @@ func (t presetTarget) isSoleWithData() bool {
 		return false
 	}
 	if t.hadPreset() && t.keepsMounts() { // scaling must not replace tasks
-		had := policy.Of(t.current.Spec.Annotations.Labels).Derived.Has(policy.ReplaceAfter)
+		had := policy.Of(t.storedLabels()).Derived.Has(policy.ReplaceAfter)
 		if had || t.keepsProbeLabels() {
 			return had
 		}

@@ -10,7 +10,6 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"strings"
 	"sync"
 
 	dockerevents "github.com/docker/docker/api/types/events"
@@ -229,15 +228,9 @@ type delivery struct {
 	err  error // why the output is incomplete; valid when done is closed
 }
 
-// isCLI reports whether a request comes from docker or satl.
-func isCLI(r *http.Request) bool {
-	product, _, _ := strings.Cut(r.UserAgent(), "/")
-	return product == "Docker-Client" || product == "satl"
-}
-
 // begin registers an attach request, before it is answered. end takes the result.
 func (ds *deliveries) begin(r *http.Request, t attachTarget) (end func(error)) {
-	if !isCLI(r) || t.container.State.Live() {
+	if httpx.ClientOf(r) == httpx.OtherClient || t.container.State.Live() {
 		return func(error) {}
 	}
 	d := &delivery{done: make(chan struct{})}
@@ -252,7 +245,7 @@ func (ds *deliveries) begin(r *http.Request, t attachTarget) (end func(error)) {
 // claim returns the delivery that a wait request belongs to, or nil. The CLI names the container
 // by its full ID.
 func (ds *deliveries) claim(r *http.Request) *delivery {
-	if !isCLI(r) {
+	if httpx.ClientOf(r) == httpx.OtherClient {
 		return nil
 	}
 	found, _ := ds.pending.LoadAndDelete(httpx.PathVar(r, "name"))

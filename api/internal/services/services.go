@@ -153,7 +153,11 @@ func (h *Handler) list(w http.ResponseWriter, r *http.Request) error {
 	}
 	services := make([]swarm.Service, 0, len(resp.Services))
 	ids := make([]string, 0, len(resp.Services))
-	render := h.renderer()
+	form := admit.Declare
+	if httpx.ClientOf(r) == httpx.Satl {
+		form = asStored // it judges deploys by their policies
+	}
+	render := h.renderer(form)
 	for _, svc := range resp.Services {
 		if !args.ExactMatch("mode", modeName(&svc.Spec)) {
 			continue
@@ -207,14 +211,19 @@ func (h *Handler) inspect(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	form := admit.Declare
+	if httpx.ClientOf(r) != httpx.OtherClient {
+		form = admit.DeclareForFlags
+	}
 	if insertDefaults {
+		form = asStored
 		resp, err := h.Cluster.Control().GetService(r.Context(), &api.GetServiceRequest{ServiceID: svc.ID, InsertDefaults: true})
 		if err != nil {
 			return err
 		}
 		svc = resp.Service
 	}
-	shown, err := h.renderer()(svc)
+	shown, err := h.renderer(form)(svc)
 	return httpx.Result(w, shown, err)
 }
 
@@ -343,15 +352,24 @@ func showConsistency(shown *swarm.TaskSpec, stored *api.TaskSpec) {
 	}
 }
 
-// renderer returns a function that renders services with their virtual IPs, which it reads once.
-func (h *Handler) renderer() func(*api.Service) (swarm.Service, error) {
+// asStored leaves a spec with the values of its policy.
+func asStored(*swarm.ServiceSpec) {}
+
+// renderer returns a function that renders services with their virtual IPs, which it reads once. form changes their specs.
+func (h *Handler) renderer(form func(*swarm.ServiceSpec)) func(*api.Service) (swarm.Service, error) {
 	virtualIPs := h.Networks.VirtualIPs()
 	return func(svc *api.Service) (swarm.Service, error) {
 		out, err := renderService(svc)
-		if err == nil && (out.Spec.EndpointSpec == nil || out.Spec.EndpointSpec.Mode != swarm.ResolutionModeDNSRR) {
+		if err != nil {
+			return out, err
+		}
+		if out.Spec.EndpointSpec == nil || out.Spec.EndpointSpec.Mode != swarm.ResolutionModeDNSRR {
 			out.Endpoint.VirtualIPs = virtualIPs(svc)
 		}
-		return out, err
+		if form(&out.Spec); out.PreviousSpec != nil {
+			form(out.PreviousSpec)
+		}
+		return out, nil
 	}
 }
 

@@ -38,7 +38,7 @@ type Cluster interface {
 type Handler struct {
 	Cluster Cluster
 	Gate    access.Gate
-	Images  admit.Images
+	Admit   *admit.Checker
 	// Try runs the probes of a spec against a task of this node.
 	Try func(ctx context.Context, taskID string, spec healthcheck.Spec) ([]healthcheck.Trial, error)
 }
@@ -102,7 +102,8 @@ func (h *Handler) probesOf(svc *api.Service, changed *swarm.ServiceSpec) (spec h
 	stored := svc.Spec
 	if changed != nil {
 		changed.Name = cmp.Or(changed.Name, stored.Annotations.Name)
-		admitted, err := admit.Spec(changed, h.Images)
+		h.Admit.ApplyPreset(changed, svc)
+		admitted, err := admit.Spec(changed, h.Admit.Images)
 		if err != nil {
 			return spec, nil, err
 		}

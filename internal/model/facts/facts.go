@@ -57,12 +57,20 @@ type Record struct {
 	// Kept is how many replicas it had before `satl compose stop`, which keeps their containers. A global service has 1.
 	// It is 0 unless it was stopped in that way.
 	Kept uint64
-	// Filled has the settings that the preset has written into the spec. Clients send these back with an update, which
-	// may rule them out: start-first must not outlast the addition of a volume.
+	// Filled is policy.Policy.Derived.
 	Filled policy.Settings
-	// Unset has those that neither the preset nor the user has set, and that the store cannot leave unset. Clients send
-	// Docker's default for them, which is not the user's choice either.
+	// Unset has the other settings that have a value although the user has given none, such as those that the store cannot leave unset.
 	Unset policy.Settings
+}
+
+// Unset returns Record.Unset from the labels of a service.
+func Unset(labels map[string]string) policy.Settings {
+	return policy.Listed(labels[Label], prefixUnset)
+}
+
+// Unchosen returns Record.Filled and Record.Unset from the labels of a service.
+func Unchosen(labels map[string]string) policy.Settings {
+	return policy.Of(labels).Derived | Unset(labels)
 }
 
 // OfRequest returns the record of a spec of Docker's API.
@@ -78,7 +86,7 @@ func OfRequest(spec *swarm.ServiceSpec) Record {
 		Stopped:     requestStopped(spec),
 		Kept:        requestKept(spec),
 		Filled:      policy.Of(spec.Labels).Derived,
-		Unset:       policy.Listed(spec.Labels[Label], prefixUnset),
+		Unset:       Unset(spec.Labels),
 	}
 }
 
@@ -128,7 +136,7 @@ func HasParallelismOne(spec *swarm.ServiceSpec) bool {
 // Settle writes the record into a spec that is about to be stored, in all its forms. So it restores the marks that a change
 // of a setting has overwritten, and removes those that it would turn into settings. stored is the spec so far, or nil.
 func (r Record) Settle(spec *swarm.ServiceSpec, stored *api.ServiceSpec) {
-	r.putLabels(spec)
+	r.PutLabels(spec)
 	if r.Migration {
 		MarkMigration(spec.Labels)
 	}
@@ -141,23 +149,17 @@ func (r Record) Settle(spec *swarm.ServiceSpec, stored *api.ServiceSpec) {
 	}
 }
 
-// Choose records that the user has set some settings in an update. Only the client can tell if they keep their values.
-func Choose(spec *swarm.ServiceSpec, settings policy.Settings) {
-	r := OfRequest(spec)
-	chosen := r
-	chosen.Filled &^= settings
-	chosen.Unset &^= settings
-	if r.MayComplete && settings.Has(policy.RestartCondition) {
-		chosen.MayComplete = false
+// ChooseRestart records that the user has set the restart condition in an update. Only the client can tell if it keeps its value.
+func ChooseRestart(spec *swarm.ServiceSpec) {
+	if r := OfRequest(spec); r.MayComplete {
+		r.MayComplete = false
 		putWindowMark(spec.TaskTemplate.RestartPolicy, false)
-	}
-	if chosen != r {
-		chosen.putLabels(spec)
+		r.PutLabels(spec)
 	}
 }
 
-// putLabels writes Label and policy.LabelDerived.
-func (r Record) putLabels(spec *swarm.ServiceSpec) {
+// PutLabels writes Label and policy.LabelDerived.
+func (r Record) PutLabels(spec *swarm.ServiceSpec) {
 	var items []string
 	if r.Compose {
 		items = append(items, itemCompose)

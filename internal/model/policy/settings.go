@@ -29,14 +29,19 @@ const (
 	ReadyStartLimit
 	ReplaceAfter
 
-	// RestartCondition is never listed: see facts.Record.MayComplete.
-	RestartCondition
+	// Only facts.Record.Unset lists the following. In LabelDerived, they would make an unchanged file a new revision.
+	Preset // Label is the cluster's
+	Interval
+	Timeout
+	Retries
+	Parallelism // each value of 1
 )
 
 // settingNames never change, and keep their order: a spec with another list would be a new revision.
 var settingNames = []string{
 	"eject", "dns-vip", "restart-max-delay", "update-order", "update-failure-action", "update-monitor", "rollback-order",
 	"rollback-monitor", "health-inherit", "health-start-limit-data", "health-start-limit", "ready-start-limit", "health-replace-after",
+	"preset", "health-interval", "health-timeout", "health-retries", "parallelism",
 }
 
 // Has reports whether the set has any of some settings.

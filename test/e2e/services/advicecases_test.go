@@ -222,7 +222,7 @@ var brokenProjects = []brokenProject{
 		name: "overruled", settings: settings{remedy.FailureAction}, says: "keeps its own settings", warns: true,
 		web: `{deploy: {labels: {satl.preset: production}, update_config: {failure_action: pause}}}`,
 		cured: func(p *adviceProject) { // the warning comes only once anyway
-			if action := p.Service(p.name + "_web").Spec.UpdateConfig.FailureAction; action != "rollback" {
+			if action := p.EffectiveSpec(p.name + "_web").UpdateConfig.FailureAction; action != "rollback" {
 				p.T.Errorf("the failure action is %s", action)
 			}
 		},

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -60,8 +59,8 @@ func editsOf(spec swarm.ServiceSpec) []edit {
 		{change: "--restart-delay 1s", back: fmt.Sprint("--restart-delay ", *restart.Delay)},
 		{change: "--restart-max-attempts 3", back: "--restart-max-attempts 0"},
 		{change: "--restart-window 1h", back: "--restart-window 0s"},
-		{change: "--restart-condition any", back: fmt.Sprint("--restart-condition ", restart.Condition), chooses: policy.RestartCondition},
-		{change: "--restart-condition none", back: fmt.Sprint("--restart-condition ", restart.Condition), chooses: policy.RestartCondition},
+		{change: "--restart-condition any", back: fmt.Sprint("--restart-condition ", restart.Condition)},
+		{change: "--restart-condition none", back: fmt.Sprint("--restart-condition ", restart.Condition)},
 	}
 	if spec.Mode.ReplicatedJob != nil {
 		return append(edits, edit{change: "--label-add satl.schedule=@monthly", back: "--label-add satl.schedule=@yearly"})
@@ -123,11 +122,6 @@ func TestChangeAndBack(t *testing.T) {
 	}
 	d.Docker("node", "update", "--availability", "pause", d.Inspect("node", "self")["ID"].(string)) // new tasks would only cost time
 
-	withDefaults := func(name string) swarm.ServiceSpec {
-		var s swarm.Service
-		d.MustCall(http.MethodGet, "/services/"+name+"?insertDefaults=true", nil, &s)
-		return s.Spec
-	}
 	rapid.Check(t, func(t *rapid.T) {
 		name := rapid.SampledFrom(slices.Sorted(maps.Keys(deployed))).Draw(t, "service")
 		if err := d.Change(name, func(spec *swarm.ServiceSpec) { *spec = deployed[name] }); err != nil {
@@ -137,16 +131,17 @@ func TestChangeAndBack(t *testing.T) {
 			if out, code := d.Satl(strings.Fields("service update -d --no-resolve-image " + flags + " " + name)...); code != 0 {
 				t.Fatalf("%s: exit code %d\n%s", flags, code, out)
 			}
-			return withDefaults(name)
+			return d.EffectiveSpec(name)
 		}
-		want := withDefaults(name)
+		want := d.EffectiveSpec(name)
 		e := rapid.SampledFrom(editsOf(want)).Draw(t, "edit")
-		facts.Choose(&want, e.chooses)
-		if strings.HasSuffix(e.back, "-parallelism 1") && policy.Of(want.Labels).Probe.ShortTimes { // that has no way back to "unset" either
-			chosen := facts.OfRequest(&want)
-			chosen.OneByOne = true
-			chosen.Settle(&want, nil)
+		if strings.HasPrefix(e.change, "--restart-condition") { // that has no way back to "unset" either
+			facts.ChooseRestart(&want)
 		}
+		chosen := facts.OfRequest(&want)
+		chosen.Filled, chosen.Unset = chosen.Filled&^e.chooses, chosen.Unset&^e.chooses
+		chosen.OneByOne = strings.HasSuffix(e.back, "-parallelism 1") && policy.Of(want.Labels).Probe.ShortTimes
+		chosen.PutLabels(&want)
 
 		changed := update(e.change)
 		before, now := facts.OfRequest(&want), facts.OfRequest(&changed)

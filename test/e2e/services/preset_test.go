@@ -25,7 +25,7 @@ func TestPresetFlags(t *testing.T) {
 
 	d.ExpectSatl(0, "", "swarm update --preset production")
 	d.ExpectSatl(0, "", "service create -d --no-resolve-image --name new --update-parallelism 2 app:1")
-	if u := d.Service("new").Spec.UpdateConfig; u.Order != "start-first" || u.FailureAction != "rollback" || u.Monitor != 15*time.Second {
+	if u := d.EffectiveSpec("new").UpdateConfig; u.Order != "start-first" || u.FailureAction != "rollback" || u.Monitor != 15*time.Second {
 		t.Errorf("beside another flag for updates: %+v", u)
 	}
 	d.ContainersBySlot("new", 1)
@@ -35,7 +35,7 @@ func TestPresetFlags(t *testing.T) {
 
 	harness.WriteFile(t, file, "services: {slow: {image: 'app:1', healthcheck: {test: 'true', interval: 10s}}}")
 	d.ExpectSatl(0, "", "compose -p shop -f "+file+" up -d --resolve-image never")
-	if c := d.Service("shop_slow").Spec.TaskTemplate.ContainerSpec; c.Labels["satl.health.start-limit"] != "5m" {
+	if c := d.EffectiveSpec("shop_slow").TaskTemplate.ContainerSpec; c.Labels["satl.health.start-limit"] != "5m" {
 		t.Errorf("a service of a project has the labels %v and %+v", c.Labels, c.Healthcheck)
 	}
 

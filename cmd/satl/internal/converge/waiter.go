@@ -96,7 +96,7 @@ func (w waiter) poll(ctx context.Context) (news string, _ error) {
 func (w waiter) look(ctx context.Context, s *changed) (news string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, apiclient.StatusTimeout)
 	defer cancel()
-	service, _, err := w.docker.Client().ServiceInspectWithRaw(ctx, s.id, swarm.ServiceInspectOptions{})
+	service, _, err := w.docker.Client().ServiceInspectWithRaw(ctx, s.id, swarm.ServiceInspectOptions{InsertDefaults: true})
 	if err != nil {
 		return "", err
 	}

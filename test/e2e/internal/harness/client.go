@@ -173,6 +173,14 @@ func (d *Daemon) Service(name string) swarm.Service {
 	return s
 }
 
+// EffectiveSpec returns the spec of a service with all defaults.
+func (d *Daemon) EffectiveSpec(name string) swarm.ServiceSpec {
+	d.T.Helper()
+	var s swarm.Service
+	d.MustCall("GET", "/services/"+name+"?insertDefaults=true", nil, &s)
+	return s.Spec
+}
+
 // Change updates the spec of a service. The error is the daemon's refusal.
 func (d *Daemon) Change(name string, edit func(*swarm.ServiceSpec)) error {
 	d.T.Helper()
