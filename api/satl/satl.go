@@ -65,6 +65,7 @@ type Explanation struct {
 	StopCommand []string      `json:",omitempty"` // runs before the stop signal
 	Backoff     *Backoff      `json:",omitempty"` // nil if the restart delay does not grow
 	Canaries    *CanaryPolicy `json:",omitempty"` // nil if updates use none
+	Settings    []Setting     `json:",omitempty"` // those that satld derives unless they are set
 }
 
 // Backoff is how the restart delay grows.

@@ -2249,6 +2249,10 @@ components:
           type: array
           description: services whose outage excuses failures
           items: {type: string}
+        Settings:
+          type: array
+          description: those that satld derives unless they are set
+          items: {$ref: '#/components/schemas/Setting'}
         StopCommand:
           type: array
           description: runs before the stop signal
@@ -2660,6 +2664,18 @@ components:
         - `fails`: its packet filter cannot be written, ignores the rules, or blocks a published port
         - `unknown`: the node has not answered
       enum: [old-task, behind, fails, unknown]
+    Origin:
+      type: string
+      description: |-
+        Origin says where the value of a Setting comes from.
+
+        - `spec`: the service's own
+        - `policy`: satld has derived it from what the service is
+        - `cluster`: a setting of the cluster
+        - `image`: its HEALTHCHECK
+        - `profile`: the service's health profile
+        - `default`: the same for all services
+      enum: [spec, policy, cluster, image, profile, default]
     Outcome:
       type: string
       description: |-
@@ -3277,6 +3293,18 @@ components:
       properties:
         Warnings:
           anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+    Setting:
+      type: object
+      description: Setting is a value that is in effect for a service.
+      required: [Name, Value, Origin]
+      properties:
+        Name:
+          type: string
+          description: that of its flag, such as "update-order"
+        Origin:
+          $ref: '#/components/schemas/Origin'
+        Value:
+          type: string
     ShutdownProgress:
       type: object
       description: ShutdownProgress is the response of GET /satl/v1/shutdown.

@@ -59,6 +59,7 @@ func TestExplainGolden(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			spec := `{"Name":"web","Labels":{"satl.traffic.drain":"5s"},"TaskTemplate":{"ContainerSpec":{"Image":"bb:1",` + container + `}}}`
 			e := into[satl.Explanation](t, f.must(t, 200, "POST", "/satl/v1/health/explain", spec))
+			e.Settings = nil // see TestSettingsHaveOrigins
 			got, err := json.MarshalIndent(e, "", " ")
 			if err != nil {
 				t.Fatal(err)

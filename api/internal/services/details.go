@@ -50,7 +50,7 @@ func (h *Handler) details(w http.ResponseWriter, r *http.Request) error {
 	if shown.Spec.TaskTemplate.ContainerSpec == nil { // not a container, so no probe
 		return httpx.WriteJSON(w, http.StatusOK, &out)
 	}
-	if out.Explain, err = h.explain(&shown.Spec); err != nil {
+	if out.Explain, err = h.explain(&shown.Spec, view.Service); err != nil {
 		// An older version stored the spec, and this one would refuse it. The service
 		// continues.
 		out.Explain = satl.Explanation{Warnings: []string{fault.Text(err)}, Table: []satl.Row{}}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
@@ -30,17 +31,19 @@ func (h *Handler) healthExplain(w http.ResponseWriter, r *http.Request) error {
 	}
 	spec.Name = cmp.Or(spec.Name, "unnamed")
 	h.Admit.ApplyPreset(&spec, nil)
-	e, err := h.explain(&spec)
+	e, err := h.explain(&spec, nil)
 	return httpx.Result(w, &e, err)
 }
 
-// explain checks a spec as create does, and computes the detection times of its probe.
-func (h *Handler) explain(spec *swarm.ServiceSpec) (satl.Explanation, error) {
+// explain checks a spec as create does, and computes the detection times of its probe. service has
+// that spec, or is nil.
+func (h *Handler) explain(spec *swarm.ServiceSpec, service *api.Service) (satl.Explanation, error) {
 	admitted, err := admit.Spec(spec, h.Admit.Images)
 	if err != nil {
 		return satl.Explanation{}, err
 	}
 	e := satl.Explanation{Warnings: append([]string{}, admitted.Warnings...), Table: []satl.Row{}}
+	e.Settings = h.Admit.Settings(spec, admitted.Probe, service)
 	if err := explainLabels(&e, spec); err != nil {
 		return e, err
 	}

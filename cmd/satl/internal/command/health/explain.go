@@ -109,8 +109,8 @@ func printExplanation(out, errs io.Writer, e satl.Explanation) error {
 	if err := settings.Print(out, output.WrapLast()); err != nil {
 		return err
 	}
-	if len(e.Table) < 2 {
-		return nil
+	if err := printSettings(out, e.Settings); err != nil || len(e.Table) < 2 {
+		return err
 	}
 	fmt.Fprintln(out)
 	const worstCase = "WORST CASE OUT OF THE POOL"
@@ -123,6 +123,19 @@ func printExplanation(out, errs io.Writer, e satl.Explanation) error {
 	}
 	fmt.Fprintln(out, "\nMore retries tolerate slow tasks; a shorter interval detects dead ones sooner.")
 	return nil
+}
+
+// printSettings prints the effective values with their origins.
+func printSettings(out io.Writer, settings []satl.Setting) error {
+	if len(settings) == 0 { // an earlier release
+		return nil
+	}
+	fmt.Fprintln(out)
+	table := output.NewTable("SETTING", "VALUE", "FROM")
+	for _, s := range settings {
+		table.Add(s.Name, output.Printable(s.Value), string(s.Origin))
+	}
+	return table.Print(out)
 }
 
 // lineFunc prints one row of an explanation.

@@ -18,7 +18,7 @@ import (
 )
 
 // addHealthDetails extends `satl service inspect --pretty` with how fast a dead task
-// is detected, and the restart budget.
+// is detected, the settings in effect, and the restart budget.
 func addHealthDetails(root *cobra.Command, docker command.Cli) {
 	c := cmdtree.Find(root, "service inspect")
 	inner := c.RunE
@@ -48,6 +48,12 @@ func printDetails(out io.Writer, s satl.Service) {
 		fmt.Fprintf(out, " Sustained failure needed:   %v\n", b.Sustained)
 		fmt.Fprintf(out, " Worst case out of the pool: %s\n", b.OutOfPoolText)
 		fmt.Fprintf(out, " Worst case stopped:         %s\n", b.ReplacedText)
+	}
+	if len(s.Explain.Settings) > 0 {
+		fmt.Fprintln(out, "In Effect:")
+	}
+	for _, setting := range s.Explain.Settings {
+		output.PrintLine(out, " %-22s %s (%s)", setting.Name+":", setting.Value, string(setting.Origin))
 	}
 	fmt.Fprintln(out, "Restart Budget:")
 	output.PrintLine(out, " State:\t\t%s", s.Budget.Text)
