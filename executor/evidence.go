@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"satld/executor/internal/record"
 	"satld/healthcheck"
 	"satld/healthcheck/taskhealth"
 	"satld/internal/model/diskspace"
@@ -49,6 +50,9 @@ func (rep *reporter) evidence(c *Container, rec Record) healthcheck.Evidence {
 	if h != nil && h.Evidence.ProbeSequence != nil {
 		e = h.Evidence
 		e.Unhealthy, e.Passes = h.Status == healthcheck.Unhealthy, h.Run.Passes
+	}
+	if h != nil && rec.Phase == record.PhaseUnhealthy && rec.State.Live() {
+		e.Recovery = h.Recovering()
 	}
 	stopped := c.signalled.Load() || rec.Killed || !rec.CommandAt.IsZero()
 	if e.Failing() && rec.State.Live() && !stopped && rep.gone(rec) {

@@ -5,6 +5,7 @@ package executor
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
+	"satld/internal/host/activity"
 	"satld/internal/host/oom"
 	"satld/internal/model/resources"
 	"satld/jail"
@@ -49,6 +51,10 @@ type fakeRuntime struct {
 	updateErr   error
 	usage       container.StatsResponse
 	killed      func() bool // whether the daemon has been killed before this pause or resume
+}
+
+func (*fakeRuntime) Activity(context.Context, string) (activity.Sample, error) {
+	return activity.Sample{}, errors.ErrUnsupported
 }
 
 type fakeProcess struct {

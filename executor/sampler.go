@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"satld/healthcheck/taskhealth"
+	"satld/internal/host/activity"
 	"satld/internal/host/dnssockets"
 	"satld/internal/host/sockets"
 	"satld/jail"
@@ -19,7 +20,7 @@ import (
 // vitalsTimeout limits a reading that delays a probe's result.
 const vitalsTimeout = time.Second
 
-// sampler reads what one run of a container listens on.
+// sampler reads what one run of a container listens on, and does.
 type sampler struct {
 	networks Networks
 	runtime  jail.Runtime
@@ -38,6 +39,24 @@ func (p *probes) newSampler(rec Record) *sampler {
 
 // Look implements taskhealth.Node.
 func (s *sampler) Look(ctx context.Context, l taskhealth.Look) taskhealth.Sight {
+	sight := s.sockets(ctx, l)
+	if l.At == taskhealth.Activity || l.At == taskhealth.Vitals {
+		sight.Activity = s.activity(ctx)
+	}
+	return sight
+}
+
+// activity returns the zero value if it cannot be read.
+func (s *sampler) activity(ctx context.Context) activity.Sample {
+	sample, err := s.runtime.Activity(ctx, s.id)
+	if err != nil {
+		s.log.Debug("cannot read activity of task", "err", err)
+		return activity.Sample{}
+	}
+	return sample
+}
+
+func (s *sampler) sockets(ctx context.Context, l taskhealth.Look) taskhealth.Sight {
 	if s.host {
 		return taskhealth.Sight{}
 	}
@@ -55,6 +74,7 @@ func (s *sampler) Look(ctx context.Context, l taskhealth.Look) taskhealth.Sight 
 
 func (s *sampler) read(ctx context.Context, l taskhealth.Look) (sight taskhealth.Sight, err error) {
 	switch l.At {
+	case taskhealth.Activity: // it needs no sockets
 	case taskhealth.Ports:
 		sight.Ports, err = s.ports()
 	case taskhealth.WatchedPorts:

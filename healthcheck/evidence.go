@@ -10,6 +10,7 @@ import (
 
 	"satld/healthcheck/internal/judge"
 	"satld/healthcheck/probe"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/host/program"
 	"satld/internal/model/condition"
 	"satld/internal/model/diskspace"
@@ -50,6 +51,8 @@ type Evidence struct {
 	Listening []Listener `json:"listening,omitempty"`
 	// Unhealthy reports whether that was the verdict.
 	Unhealthy bool `json:"unhealthy,omitempty"`
+	// Recovery is why the task still has time to recover: cpu, disk, closed_port, undecided or unreadable.
+	Recovery taskhealth.Recovery `json:"recovery,omitempty"`
 	// Passes counts the passes in a row of a task that is still withdrawn.
 	Passes int `json:"passes,omitempty"`
 	// Readiness reports whether the probes are those of readiness.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/docker/docker/api/types/container"
 
+	"satld/internal/host/activity"
 	"satld/internal/model/resources"
 	"satld/jail/shim"
 )
@@ -88,6 +89,8 @@ type Runtime interface {
 	Usage(ctx context.Context, id string) (container.StatsResponse, error)
 	// Pids returns the host pids of the container's processes.
 	Pids(ctx context.Context, id string) ([]int, error)
+	// Activity returns how a running container has used CPUs and disks. Only Linux tells.
+	Activity(ctx context.Context, id string) (activity.Sample, error)
 	// RunsLinux returns nil if containers can run programs for Linux. Otherwise the error says
 	// why not, with the type ErrNotImplemented if that is certain.
 	RunsLinux(ctx context.Context) error

@@ -2,9 +2,12 @@
 
 package taskhealth
 
-import "satld/internal/host/sockets"
+import (
+	"satld/internal/host/activity"
+	"satld/internal/host/sockets"
+)
 
-// Look asks the node what a task listens on.
+// Look asks the node what a task listens on, or does.
 type Look struct {
 	At       Target
 	Expected []uint16 // with WatchedPorts, a sight that has all these may leave out others
@@ -20,7 +23,8 @@ const (
 	WatchedPorts        // the same, and many more such looks will follow
 	TCPServers          // Sight.Servers
 	AllServers          // the same, with UDP
-	Vitals              // TCPServers, and Sight.Processes
+	Activity            // Sight.Activity
+	Vitals              // TCPServers, Activity and Sight.Processes
 )
 
 // Sight is the answer to a Look.
@@ -29,9 +33,10 @@ type Sight struct {
 	Ports     []uint16         // the TCP ports on which others can reach the task, so not those of its loopback
 	Servers   []sockets.Server // the sockets on which its own processes accept clients
 	Processes []int            // their IDs
+	Activity  activity.Sample  // it may be known, or not, whatever the Reading
 }
 
-// Reading says whether a look has seen anything.
+// Reading says whether a look has seen the sockets.
 type Reading int
 
 // The readings.

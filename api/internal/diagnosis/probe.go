@@ -17,6 +17,7 @@ import (
 	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/host/program"
 	"satld/internal/model/condition"
 	"satld/internal/model/remedy"
@@ -135,7 +136,25 @@ func (in Input) probeFailure(t *api.Task, e healthcheck.Evidence) *satl.Problem 
 	}
 	f.nameImageProbe(p)
 	in.suggestNotReady(p)
-	return in.withResources(in.withStall(ofReadiness(e, p), &t.Spec, e.Stall), e)
+	p = in.withResources(in.withStall(ofReadiness(e, p), &t.Spec, e.Stall), e)
+	f.explainRecovery(p)
+	return p
+}
+
+// recoveryReasons say why a task keeps its time to recover.
+var recoveryReasons = map[taskhealth.Recovery]string{
+	taskhealth.UsesCPU:    "because it uses the CPU",
+	taskhealth.UsesDisk:   "because it uses the disk, or waits for it",
+	taskhealth.ClosedPort: "because it has closed its port, as a database does during a recovery",
+	taskhealth.Undecided:  "but only if it begins to use the CPU or the disk",
+	taskhealth.Unreadable: "because its node cannot tell a recovery from a hang",
+}
+
+// explainRecovery says what satld waits for before it replaces a task with data.
+func (f failingProbe) explainRecovery(p *satl.Problem) {
+	if why, waits := recoveryReasons[f.e.Recovery]; waits {
+		p.Advice = fmt.Sprintf("satld waits about %s for it to recover, %s. %s", short(healthcheck.SustainedReplace(f.Settings)), why, p.Advice)
+	}
 }
 
 // phase returns where the last probe failed. For evidence of an earlier release it is "" unless the result tells.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"satld/healthcheck/probe"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/host/program"
 	"satld/internal/model/probeoutput"
 )
@@ -20,7 +21,10 @@ type Finding struct {
 	Symptom    Symptom
 	Reply      Reply
 	Unrunnable bool // the program of the probe is missing, or cannot be executed
-	Dead       bool // the task's server has ended, and has no successor; only the judge knows that
+
+	// Only the judge knows these.
+	Dead     bool // the task's server has ended, and has no successor
+	Recovery taskhealth.Recovery
 }
 
 // Took returns how long the attempt has lasted.

@@ -37,6 +37,8 @@
 //	withdrawn  ReturnAfter passes in a row           healthy     Admit           running.go
 //	withdrawn  ReplaceAfter failures in a row        condemned   Replace         running.go
 //	withdrawn  errors, or its server is gone         condemned   Replace         recovery.go
+//	withdrawn  it uses neither CPU nor disk          condemned   Replace         effort.go
+//	condemned  it begins to use them                 withdrawn   Withdraw        recovery.go
 //	condemned  a pass, unless it failed a gate       healthy     Admit           spec
 //	condemned  a failure that is excused             withdrawn   Withdraw        running.go
 //	condemned  its doubt is about to end             condemned   Try (LastCall)  overload.go

@@ -48,7 +48,13 @@ type vitals struct {
 
 // vitalsWanted returns when an attempt that begins now must read the task's vitals. That is not free.
 func (w *Watched) vitalsWanted(now time.Time) (afterPass, afterFailure taskhealth.Look) {
-	if !w.Rules.Guesses.ReplaceAfter || w.Rules.Connects {
+	if !w.Rules.Guesses.ReplaceAfter {
+		return afterPass, afterFailure
+	}
+	if !w.InStart() {
+		afterFailure.At = taskhealth.Activity
+	}
+	if w.Rules.Connects {
 		return afterPass, afterFailure
 	}
 	v := &w.vitals
@@ -111,10 +117,24 @@ func (p *Probe) isBroken(f finding.Finding) bool {
 	return p.broken.Count > 0 && p.broken.Count >= p.Rules.Retries
 }
 
-// replaceAfter returns how many failures in a row replace the task, as of its last result.
-func (p *Probe) replaceAfter(f finding.Finding) int {
+// replace ends the task if so many failures in a row are enough, as of its last result.
+func (p *Probe) replace(f finding.Finding, failures int) {
+	limit := max(p.Rules.ReplaceAfter, p.Rules.Retries)
 	if p.Rules.Guesses.ReplaceAfter && p.isBroken(f) {
-		return p.Rules.Retries
+		limit = p.Rules.Retries
 	}
-	return max(p.Rules.ReplaceAfter, p.Rules.Retries)
+	p.end(f, failures, limit)
+
+	if f.Recovery == taskhealth.Idle && failures >= p.Rules.Retries && p.ReplaceReason == "" {
+		p.end(f, failures, p.Rules.Retries)
+		p.ReplaceReason += " (no recovery: it uses neither the CPU nor the disk)"
+	}
+}
+
+// noteRecovery records the evidence of a failure. An idle task that begins to work gets its time back.
+func (p *Probe) noteRecovery(f finding.Finding) {
+	if p.Run.recovery == taskhealth.Idle && f.Recovery.Works() {
+		p.ReplaceReason = ""
+	}
+	p.Run.recovery = f.Recovery
 }

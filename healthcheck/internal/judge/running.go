@@ -19,7 +19,8 @@ type Run struct {
 	Dips        []time.Time   // when the last MaxDips streaks began that ended with a pass
 	FastestPass time.Duration // 0 if that is not known
 
-	counted Streak // the failures of the streak since the last excuse
+	counted  Streak              // the failures of the streak since the last excuse
+	recovery taskhealth.Recovery // at the last failure
 }
 
 // judgeRunning judges a result of a task that has passed before.
@@ -51,6 +52,7 @@ func (p *Probe) countPass() {
 // countFailure adds to the specification what postpones a replacement. Nothing here postpones a withdrawal.
 func (p *Probe) countFailure(f finding.Finding) {
 	p.fail(f)
+	p.noteRecovery(f)
 	p.Run.Passes = 0
 	counted, excusedUntil := &p.Run.counted, p.Required.ExcusedUntil
 	if p.Excused || counted.Count > 0 && counted.Since.Before(excusedUntil) {
@@ -65,14 +67,14 @@ func (p *Probe) countFailure(f finding.Finding) {
 		p.ReplaceReason = ""
 	case p.Required.Patient(counted.Since, f.End), p.Rules.KeepsRunning:
 	case excusedUntil.IsZero():
-		p.end(f, p.Failing.Count, p.replaceAfter(f))
+		p.replace(f, p.Failing.Count)
 	default:
-		p.end(f, counted.Count, p.replaceAfter(f))
+		p.replace(f, counted.Count)
 	}
 }
 
 // reprieves reports whether the last result lifts a replacement that is no longer asked for, or that an earlier daemon has asked for.
 func (p *Probe) reprieves() bool {
 	patient := len(p.Log) > 0 && p.last().Patience > 0
-	return p.Status == taskhealth.Healthy || p.Run.Passes > 0 || p.Excused || patient
+	return p.Status == taskhealth.Healthy || p.Run.Passes > 0 || p.Excused || patient || p.Run.recovery.Works()
 }

@@ -111,7 +111,7 @@ func (s *step) end(role taskhealth.Role) {
 func (s *step) pause(role taskhealth.Role) {
 	w := &s.Probes[role]
 	w.paused, w.late, w.lastCall = true, false, false
-	w.early = early{}
+	w.early, w.effort = early{}, effort{}
 	s.looking = s.looking && role != taskhealth.Live
 	for purpose := range Purposes {
 		s.do(Abandon, role, purpose)
@@ -184,7 +184,9 @@ func (s *step) ended(e Ended) {
 	case !e.Counts():
 		s.retryEarly(role)
 	default:
-		f.Dead = s.Probes[role].vitals.examine(e)
+		w := &s.Probes[role]
+		f.Dead = w.vitals.examine(e)
+		f.Recovery = w.effort.weigh(f, e.Sight, w.vitals.serving != nil)
 		s.judge(role, s.weigh(role, e.Attempt, f, e.Seen))
 		s.schedule(role)
 	}

@@ -70,6 +70,7 @@ type Watched struct {
 	due            time.Time // of the next regular attempt
 	early          early
 	vitals         vitals
+	effort         effort
 	gauge          load.Gauge
 	late, lastCall bool // these attempts are under way
 	retryLate      bool // an error of the late probe is followed by another one

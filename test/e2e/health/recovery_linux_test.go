@@ -68,11 +68,12 @@ func loadDisguised(t *testing.T, archive func() (string, error), scripts map[str
 }
 
 // startWithData creates a single replica with a volume and the preset, and returns its container once that is healthy.
-func startWithData(d *harness.Daemon, name, image, probe string) (id string) {
+func startWithData(d *harness.Daemon, name, image, probe string, flags ...string) (id string) {
 	d.T.Helper()
-	out, code := d.Satl("service", "create", "-d", "--no-resolve-image", "--name", name, "--preset", "production",
-		"--mount", "source="+name+",target=/data", "--stop-grace-period", "1s", "--health-cmd", probe,
-		"--health-interval", "1s", "--health-timeout", "30s", "--health-retries", strconv.Itoa(ownRetries), image)
+	usual := []string{"service", "create", "-d", "--no-resolve-image", "--name", name, "--preset", "production",
+		"--mount", "source=" + name + ",target=/data", "--stop-grace-period", "1s", "--health-cmd", probe,
+		"--health-interval", "1s", "--health-timeout", "30s", "--health-retries", strconv.Itoa(ownRetries)}
+	out, code := d.Satl(slices.Concat(usual, flags, []string{image})...)
 	if code != 0 {
 		d.T.Fatalf("create %s: %s", name, out)
 	}
@@ -149,6 +150,7 @@ func TestCrashRecoveryIsAwaited(t *testing.T) {
 	if output := awaitOutlasts(d, id); !strings.Contains(output, "Can't connect") {
 		t.Errorf("the probe printed %q", output)
 	}
+	awaitStatus(d, "store", "satld waits about 5m for it to recover, because it")
 	d.Docker("update", "--cpus", "1", id)
 	expectOnlyTask(d, "store", id)
 	if got := query("select count(*) from d.t"); got != rows {
@@ -205,4 +207,74 @@ func TestEntrypointInstallsProbe(t *testing.T) {
 	d.Docker("exec", id, "touch", "/tmp/install")
 	d.AwaitTask(time.Minute, "store", "running", isRunning)
 	expectOnlyTask(d, "store", id)
+}
+
+// awaitStatus waits until the status of a service has a text.
+func awaitStatus(d *harness.Daemon, service, want string) {
+	d.T.Helper()
+	harness.Eventually(d.T, time.Minute, "the status says: "+want, func() bool {
+		out, _ := d.Satl("status", service)
+		return strings.Contains(strings.Join(strings.Fields(out), " "), want)
+	})
+}
+
+// The probe starts Python, and so uses more CPU time than a recovery has to.
+func TestIdleServerWithDataIsReplaced(t *testing.T) {
+	harness.Parallel(t)
+	d := loadDisguised(t, harness.SiteImage, map[string]string{
+		"start": `cat >/tmp/shop.py <<END
+import os, time
+def app(env, respond):
+    while os.path.exists("/tmp/hangs"): time.sleep(1)
+    respond("503 Service Unavailable" if os.path.exists("/tmp/unavailable") else "200 OK", [])
+    return []
+END
+			exec python3 -m gunicorn --chdir /tmp --timeout 0 -b :80 shop:app`,
+		"ask": `python3 -c 'sum(range(5000000))'; exec wget -qO /dev/null 127.0.0.1`,
+	})
+	faults := []string{"hangs", "unavailable"}
+	for _, fault := range faults {
+		id := startWithData(d, fault, disguisedImage, "/opt/ask", "--health-timeout", "3s")
+		d.Docker("exec", id, "touch", "/tmp/"+fault)
+		awaitStatus(d, fault, "satld waits about 5m for it to recover")
+	}
+	for _, fault := range faults {
+		failed := d.AwaitTask(90*time.Second, fault, "failed", harness.Failed)
+		if !strings.Contains(failed.Status.Err, "uses neither the CPU nor the disk") {
+			t.Errorf("%s: %s", fault, failed.Status.Err)
+		}
+		d.AwaitTask(time.Minute, fault, "running", isRunning)
+	}
+}
+
+// TestSlowReplayIsAwaited has a server that listens while it replays its log, with too little CPU time to count as busy by that.
+func TestSlowReplayIsAwaited(t *testing.T) {
+	harness.Parallel(t)
+	d := loadDisguised(t, harness.PostgresImage, map[string]string{
+		"start": `ln -s "$(which postgres)" /tmp/keeper; chown web /data
+			su -m web -c 'initdb -N -A trust -U app /data/db'
+			exec su -m web -c '/tmp/keeper -D /data/db -k /tmp -c max_wal_size=4GB -c checkpoint_timeout=1h'`,
+		"ask": `exec pg_isready -h 127.0.0.1 -U app`,
+	})
+	id := startWithData(d, "store", disguisedImage, "/opt/ask")
+	psql := []string{"exec", id, "psql", "-h", "/tmp", "-U", "app", "template1", "-Atc"}
+	const rows = "4000000"
+	d.Docker(append(psql, "create table t (n int primary key); insert into t select generate_series(1, "+rows+")")...)
+
+	d.Docker("exec", id, "pkill", "-9", "-f", "background writer")
+	d.Docker("update", "--cpus", "0.02", id)
+	awaitStatus(d, "store", "satld waits about 5m for it to recover, because it uses the CPU")
+	slowedDown := time.Now()
+	c := d.AwaitContainer(3*time.Minute, id, "failing for longer than an idle task may", func(c container.InspectResponse) bool {
+		log := c.State.Health.Log
+		return !c.State.Running || c.State.Health.FailingStreak == 0 || log[len(log)-1].Start.Sub(slowedDown) > time.Minute
+	})
+	if !c.State.Running || c.State.Health.FailingStreak == 0 {
+		t.Fatalf("running: %t, after %d failures; want a recovery that lasts", c.State.Running, c.State.Health.FailingStreak)
+	}
+	d.Docker("update", "--cpus", "1", id)
+	expectOnlyTask(d, "store", id)
+	if got := d.Docker(append(psql, "select count(*) from t")...); got != rows {
+		t.Errorf("%s rows, want %s", got, rows)
+	}
 }

@@ -5,7 +5,6 @@ package sim
 import (
 	"flag"
 	"fmt"
-	"slices"
 	"testing"
 
 	"satld/test/internal/schedule"
@@ -34,18 +33,8 @@ func compare(t *testing.T, p Player, s schedule.Schedule) {
 	without, with := plain.Measured.FailedPercent(), preset.Measured.FailedPercent()
 	t.Logf("%.1f %% of the requests fail without the preset, and %.1f %% with it", without, with)
 	if with-without > maxPresetLoss {
-		if seemsToRecover(s) {
-			t.Skip("a known loss: the preset gives a single replica with data 5 minutes if it answers 503")
-		}
 		t.Errorf("the preset is more than %d points worse:\n\n%v\n%s", maxPresetLoss, s.WithPreset(), preset.Trace)
 	}
-}
-
-// seemsToRecover reports whether the only replica of a service with data answers 503. See "Time to recover" in docs/reference/health/preset.md.
-func seemsToRecover(s schedule.Schedule) bool {
-	spec := schedule.Default.With(s.Steps[0].Settings...)
-	answers503 := slices.ContainsFunc(s.Steps, func(step schedule.Step) bool { return step.Op == schedule.Fail })
-	return answers503 && spec.Has(schedule.Volume) && spec[schedule.Replicas] == 1
 }
 
 // measure plays a schedule that has a schedule.Measure.

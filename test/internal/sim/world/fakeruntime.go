@@ -13,6 +13,7 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
+	"satld/internal/host/activity"
 	"satld/internal/host/cpuwait"
 	"satld/internal/host/oom"
 	"satld/internal/model/resources"
@@ -154,6 +155,11 @@ func (fakeRuntime) Update(context.Context, string, resources.Limits) error { ret
 
 func (fakeRuntime) Usage(context.Context, string) (container.StatsResponse, error) {
 	return container.StatsResponse{}, nil
+}
+
+// Activity finds each process idle: no fault of the simulation is a recovery.
+func (fakeRuntime) Activity(context.Context, string) (activity.Sample, error) {
+	return activity.Sample{At: time.Now()}, nil
 }
 
 func (fakeRuntime) Logs(context.Context, string, jail.LogQuery, func(jail.LogLine) error) error {
