@@ -2,7 +2,15 @@
 
 package healthcheck
 
-import "satld/healthcheck/internal/judge"
+import (
+	"cmp"
+	"time"
+
+	"satld/healthcheck/internal/judge"
+)
+
+// maxDockerFirst limits the wait for Docker's first probe, so that a worker with an interval of an hour holds up no deploy.
+const maxDockerFirst = time.Minute
 
 // dockerTimes returns Docker's times for the spec's probe. A stored spec does not say which values tighten has
 // filled in, so each one that it would have chosen counts as unset.
@@ -31,6 +39,10 @@ func (spec Spec) dockerTimes(s Settings, l labelled) judge.DockerTimes {
 	}
 	if s.StartLimit > 0 && !spec.Guesses.StartLimit {
 		d.Retries = 0
+	}
+	// With a start period, Docker also probes after 5 s. The other kinds of probes are not Docker's.
+	if spec.Guesses.Compose && d.StartPeriod == 0 && s.Kind == Exec && !s.fixedStart() {
+		d.First = min(d.Interval, cmp.Or(s.StartLimit, maxDockerFirst), maxDockerFirst)
 	}
 	return d
 }

@@ -4,6 +4,7 @@ package healthcheck
 
 import (
 	"cmp"
+	"strings"
 	"testing"
 	"time"
 
@@ -79,13 +80,14 @@ func deployedAs(way string, hc container.HealthConfig, port uint16) (Policy, err
 		spec.Guesses.Times = true
 	case "compose, image":
 		spec.Healthcheck, spec.Labels[LabelInherit] = &container.HealthConfig{StartInterval: hc.StartInterval}, inheritDocker
-	case "preset":
+	case "preset", "compose, preset":
 		spec.Guesses = withPreset
 	case "preset, image":
 		spec.Healthcheck, spec.Labels[LabelInherit] = &container.HealthConfig{StartInterval: hc.StartInterval}, inheritAuto
 		spec.Guesses = withPreset
 		spec.Guesses.Probe = policy.ProbeProved
 	}
+	spec.Guesses.Compose = strings.HasPrefix(way, "compose")
 	if spec.Guesses.Tightened && spec.Healthcheck.StartPeriod == 0 {
 		spec.Labels[labelStartLimit], spec.Guesses.StartLimit = "5m", true
 	}
@@ -115,7 +117,7 @@ func TestHealthyAsInDocker(t *testing.T) {
 			return Result{}, passing
 		}
 		never := func(time.Duration) (Result, time.Duration) { return failure, failing }
-		for _, way := range []string{"compose", "compose, image", "preset", "preset, image"} {
+		for _, way := range []string{"compose", "compose, image", "compose, preset", "preset", "preset, image"} {
 			for _, port := range []uint16{0, 80} {
 				p, err := deployedAs(way, hc, port)
 				if err != nil {
@@ -165,5 +167,58 @@ func TestDockersTimesOnlyReplaceGuesses(t *testing.T) {
 		if got, _ := playOut(p.Settings, c.task, time.Hour); got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
 		}
+	}
+}
+
+// playOut sees no sockets, as with a worker or in the host's network.
+func TestFirstPassWithoutAListener(t *testing.T) {
+	passes := func(time.Duration) (Result, time.Duration) { return Result{}, 0 }
+	for name, c := range map[string]struct {
+		way  string
+		hc   container.HealthConfig
+		want time.Duration
+	}{
+		"Docker's interval":        {"compose", container.HealthConfig{}, 30 * sec},
+		"its own interval":         {"compose", container.HealthConfig{Interval: 20 * sec}, 20 * sec},
+		"with all rules":           {"compose, preset", container.HealthConfig{Interval: 20 * sec}, 20 * sec},
+		"the image's interval":     {"compose, image", container.HealthConfig{Interval: 20 * sec}, 20 * sec},
+		"a short interval":         {"compose", container.HealthConfig{Interval: 2 * sec}, 2 * sec},
+		"a long interval":          {"compose", container.HealthConfig{Interval: time.Hour}, time.Minute},
+		"a start period":           {"compose", container.HealthConfig{Interval: 20 * sec, StartPeriod: time.Minute}, 5 * sec},
+		"its own start interval":   {"compose", container.HealthConfig{Interval: 20 * sec, StartInterval: sec}, sec},
+		"a plain service":          {"", container.HealthConfig{Interval: 20 * sec}, 5 * sec},
+		"a service with all rules": {"preset", container.HealthConfig{Interval: 20 * sec}, 5 * sec},
+	} {
+		c.hc.Test = []string{"CMD", "check"}
+		p, err := deployedAs(c.way, c.hc, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := playOut(p.Settings, passes, 2*time.Minute); got != (fate{healthy: c.want}) {
+			t.Errorf("%s: %+v, want healthy after %v", name, got, c.want)
+		}
+	}
+}
+
+func TestLabelsLimitTheWaitForDocker(t *testing.T) {
+	for labels, want := range map[string]time.Duration{"start-limit=10s": 10 * sec, "start-limit=1h": 30 * sec, "first=1s": 0, "tcp=80": 0, "file=/run/health": 0} {
+		spec := Spec{Labels: labelsOf(labels), Guesses: guess.Set{Times: true, Compose: true}}
+		if !strings.HasPrefix(labels, "tcp") && !strings.HasPrefix(labels, "file") {
+			spec.Healthcheck = &container.HealthConfig{Test: []string{"CMD", "check"}}
+		}
+		if p, err := Resolve(spec); err != nil || p.Settings.docker.First != want {
+			t.Errorf("%s: %v, %v; want %v", labels, p.Settings.docker.First, err, want)
+		}
+	}
+}
+
+// A database replays its log for 100 s, far longer than its retries. Docker Compose would not stop it.
+func TestLongReplayInAProject(t *testing.T) {
+	p, err := deployedAs("compose, preset", container.HealthConfig{Test: []string{"CMD", "check"}, Interval: 10 * sec, Retries: 5}, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := playOut(p.Settings, failsBetween(0, 100*sec, printed(1, "rejecting connections")), time.Hour); got != (fate{healthy: 100 * sec}) {
+		t.Errorf("%+v", got)
 	}
 }

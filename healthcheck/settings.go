@@ -149,8 +149,8 @@ func (spec Spec) resolve() (s Settings, ok bool, warnings []string, err error) {
 	if spec.Container {
 		s.startAsDocker(hc)
 	}
-	s.guesses, s.docker = spec.Guesses, spec.dockerTimes(s, l)
 	s.ownStartInterval = hc.StartInterval != 0
+	s.guesses, s.docker = spec.Guesses, spec.dockerTimes(s, l)
 	return s, true, warnings, nil
 }
 
@@ -229,11 +229,14 @@ func (s Settings) rules() judge.Rules {
 			First: s.First, FixedRate: s.FixedRate, StartByPeriod: s.StartByPeriod, StartLimit: s.StartLimit, Gate: s.Profile == Gate,
 			ReplaceAfter: s.ReplaceAfter, ReturnAfter: s.ReturnAfter, KeepsRunning: s.Action != Replace, KeepsTraffic: s.Action == None,
 			Readiness: s.Readiness, Connects: s.Kind.Connects(),
-			FixedStart: s.ownStartInterval || s.First != 0 || s.Profile != Docker,
+			FixedStart: s.fixedStart(),
 		},
 		Derived: judge.Derived{Guesses: s.guesses, Docker: s.docker},
 	}
 }
+
+// fixedStart reports whether the user has chosen when a starting task is probed.
+func (s Settings) fixedStart() bool { return s.ownStartInterval || s.First != 0 || s.Profile != Docker }
 
 // firstDelay returns the wait from the start of the main process to the first probe.
 func (s Settings) firstDelay() time.Duration { return (&judge.Probe{Rules: s.rules()}).Delay() }

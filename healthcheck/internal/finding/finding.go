@@ -23,8 +23,9 @@ type Finding struct {
 	Unrunnable bool // the program of the probe is missing, or cannot be executed
 
 	// Only the judge knows these.
-	Dead     bool // the task's server has ended, and has no successor
-	Recovery taskhealth.Recovery
+	Dead      bool // the task's server has ended, and has no successor
+	Recovery  taskhealth.Recovery
+	Premature bool // it is a pass that may come from a temporary server
 }
 
 // Took returns how long the attempt has lasted.

@@ -12,6 +12,8 @@
 //	any        Due                                   the same    Try             spec
 //	any        Pause or End                          the same    Abandon         step.go
 //	starting   a pass                                healthy     Admit           spec
+//	starting   an earlier pass than in Docker        starting                    dockertimes.go
+//	starting   the same, and the task listens        healthy     Admit           dockertimes.go
 //	starting   a look finds a listener               starting    Try (Early)     early.go
 //	starting   a failure of that probe               starting                    early.go
 //	starting   a failure in the start period         starting                    spec

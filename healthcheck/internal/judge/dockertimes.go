@@ -7,6 +7,8 @@ import (
 
 	"satld/healthcheck/internal/durations"
 	"satld/healthcheck/internal/finding"
+	"satld/healthcheck/internal/listening"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/util/loop"
 )
 
@@ -25,6 +27,9 @@ const (
 type DockerTimes struct {
 	Interval, Timeout, StartPeriod time.Duration
 	Retries                        int // 0 if the user has set a start limit
+
+	// First is the time until Docker's first probe, if an earlier pass needs a listener. Otherwise it is 0.
+	First time.Duration
 }
 
 // DockerStart returns the latest time after the start of a task at which Docker would begin its last probe, if each
@@ -45,6 +50,25 @@ func (r Rules) DockerStart(failure time.Duration) time.Duration {
 func (p *Probe) dockerWaits(f finding.Finding) bool {
 	allowed := p.Rules.DockerStart(min(p.Start.slowestFailure, p.Rules.Docker.Timeout))
 	return allowed > 0 && f.Start.Before(loop.Later(p.Started, p.Required.ExcusedUntil).Add(allowed))
+}
+
+// dockerFirst returns when Docker would run the first probe.
+func (p *Probe) dockerFirst() time.Time { return p.Started.Add(p.Rules.Docker.First) }
+
+// aheadOfDocker reports whether a task waits for its first pass at a time when Docker would not have probed it yet.
+func (p *Probe) aheadOfDocker(at time.Time) bool {
+	return p.Rules.Docker.First > 0 && p.InStart() && !p.Waived && at.Before(p.dockerFirst())
+}
+
+// isPremature reports whether a pass may come from the temporary server that initializes a database, which Docker would
+// not have met. That server answers only on a unix socket or on the loopback. A worker never listens, and the sockets in
+// the host's network are unknown, so such tasks become healthy when they would in Docker.
+func (p *Probe) isPremature(f finding.Finding, sight taskhealth.Sight) bool {
+	if !f.Passed() || !p.aheadOfDocker(f.Start) {
+		return false
+	}
+	reachable, _ := listening.Reachable(sight.Servers, nil)
+	return len(reachable) == 0
 }
 
 // LongestTimeout returns the longest that Timeout can be.

@@ -3,6 +3,7 @@
 package judge
 
 import (
+	"net/netip"
 	"reflect"
 	"slices"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"satld/healthcheck/probe"
 	"satld/healthcheck/taskhealth"
+	"satld/internal/host/sockets"
 	"satld/internal/model/policy"
 	"satld/traffic/redirect"
 )
@@ -94,6 +96,12 @@ func (s *start) try(srv server, track Track) Ended {
 	default:
 		s.regular = append(s.regular, age)
 	}
+	if e.Attempt.AfterPass.At == taskhealth.AllServers {
+		e.Sight.Servers = []sockets.Server{{Proto: "tcp", Addr: netip.MustParseAddrPort("127.0.0.1:80")}}
+		if age >= srv.listens {
+			e.Sight.Servers[0].Addr = netip.MustParseAddrPort("0.0.0.0:80")
+		}
+	}
 	e.Result.End = s.now.Add(srv.probeTakes)
 	if age < srv.passes {
 		e.Result.ExitCode = 1
@@ -173,5 +181,34 @@ func TestEarlyPassBeginsTheRegularInterval(t *testing.T) {
 	s := startOf(t, server{}, startRules(Profile{}), withPreset)
 	if w := s.Probes[0]; w.due.Sub(s.now) != w.Rules.Interval || w.early.planned || len(w.Log) != 1 {
 		t.Errorf("after the pass: %+v", w)
+	}
+}
+
+func TestPassAheadOfDockerNeedsAListener(t *testing.T) {
+	const s = time.Second
+	rules := startRules(Profile{})
+	rules.Docker = DockerTimes{Interval: 22 * s, Retries: 3, First: 22 * s}
+	for name, c := range map[string]struct {
+		server
+		regular, early time.Duration // when it is admitted at the latest, without early probes and with them
+	}{
+		"a web server":                {server{}, 5 * s, s / 10},
+		"a temporary server first":    {server{listens: 12 * s}, 15 * s, 14 * s},
+		"and failures before that":    {server{listens: 17 * s, passes: 12 * s}, 20 * s, 19 * s},
+		"a worker":                    {server{listens: never}, 22 * s, 22 * s},
+		"a worker with a slow start":  {server{listens: never, passes: 25 * s}, 27 * s, 27 * s},
+		"its published port is wrong": {server{published: []uint16{5432}}, 5 * s, 5 * s},
+	} {
+		for facts, latest := range map[taskhealth.Facts]time.Duration{withoutPreset: c.regular, withPreset: c.early} {
+			facts.InRollout = true
+			got := startOf(t, c.server, rules, facts)
+			w := got.Probes[0]
+			if earliest := min(c.listens, 22*s); w.Status != taskhealth.Healthy || got.ended < earliest || got.ended > latest {
+				t.Errorf("%s: %v after %v, want healthy after %v to %v", name, w.Status, got.ended, earliest, latest)
+			}
+			if !w.Proof.Unconfirmed {
+				t.Errorf("%s: a premature pass has confirmed the release", name)
+			}
+		}
 	}
 }

@@ -56,7 +56,7 @@ func (w *Watched) prove(f finding.Finding, facts taskhealth.Facts) (changed bool
 
 // prove brings the proof of the task up to date after a result of one of its probes.
 func (s *step) prove(role taskhealth.Role, f finding.Finding) {
-	if w := &s.Probes[role]; !f.Control && w.prove(f, s.facts) {
+	if w := &s.Probes[role]; !f.Control && !f.Premature && w.prove(f, s.facts) {
 		if w.Proof.Unconfirmed {
 			s.firstPass = s.now // or else it has failed, and so has struggled
 		} else {

@@ -32,6 +32,8 @@ func (p *Probe) judgeStart(f finding.Finding) {
 	}
 	switch {
 	case p.Start.Gate.failed: // profile gate: no later pass counts
+	case f.Premature: // Compose
+		p.Failing = Streak{}
 	case f.Passed(): // the specification
 		p.pass()
 		p.Start.Bound, p.Run.counted = time.Time{}, Streak{}

@@ -187,6 +187,7 @@ func (s *step) ended(e Ended) {
 		w := &s.Probes[role]
 		f.Dead = w.vitals.examine(e)
 		f.Recovery = w.effort.weigh(f, e.Sight, w.vitals.serving != nil)
+		f.Premature = e.Track.Purpose == Regular && w.isPremature(f, e.Sight) // an early probe has followed a look
 		s.judge(role, s.weigh(role, e.Attempt, f, e.Seen))
 		s.schedule(role)
 	}
@@ -221,8 +222,8 @@ func (s *step) judge(role taskhealth.Role, f finding.Finding) {
 	s.conclude(role, before)
 }
 
-// schedule makes the next probe due after the usual wait, or at the limit on the start if that comes first. A task
-// that has failed its gate is not probed again.
+// schedule makes the next probe due after the usual wait, or earlier at the limit on the start or with Docker's first
+// probe. A task that has failed its gate is not probed again.
 func (s *step) schedule(role taskhealth.Role) {
 	w := &s.Probes[role]
 	if w.Start.Gate.failed {
@@ -231,6 +232,9 @@ func (s *step) schedule(role taskhealth.Role) {
 	w.due = s.now.Add(w.Wait(s.facts))
 	if bound := w.Start.Bound; bound.After(s.now) && bound.Before(w.due) {
 		w.due = bound
+	}
+	if w.aheadOfDocker(s.now) && w.dockerFirst().Before(w.due) {
+		w.due = w.dockerFirst()
 	}
 	s.planEarly(role)
 	s.wait(role, Regular, w.due)

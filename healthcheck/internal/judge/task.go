@@ -97,6 +97,9 @@ func (t *Task) Attempt(track Track, now time.Time) Attempt {
 	default:
 		a.Timeout = w.TimeoutAt(now)
 		a.AfterPass, a.AfterFailure = w.vitalsWanted(now)
+		if track.Purpose == Regular && w.aheadOfDocker(now) {
+			a.AfterPass.At = taskhealth.AllServers
+		}
 		if w.Start.Gate.controlDue {
 			a.Method = probe.Control
 		} else if w.inGate() {

@@ -19,6 +19,9 @@ type Set struct {
 	ReplaceAfter bool       `json:",omitempty"`
 	Probe        policy.Fit `json:",omitempty"`
 
+	// Compose means that the probe was written for Docker Compose, which runs it for the first time later than satld.
+	Compose bool `json:",omitempty"`
+
 	// ImageStart is the start period of the image's HEALTHCHECK, which a guessed start limit hides. Only nodes know it.
 	ImageStart time.Duration `json:",omitempty"`
 }
@@ -32,5 +35,6 @@ func In(labels map[string]string) Set {
 		StartLimit:   p.Derived.Has(policy.StartLimit | policy.Recovery),
 		ReplaceAfter: p.Derived.Has(policy.ReplaceAfter),
 		Probe:        policy.FitIn(labels),
+		Compose:      facts.OfCompose(labels),
 	}
 }
