@@ -2209,6 +2209,9 @@ components:
         readiness:
           type: boolean
           description: Readiness reports whether the probes are those of readiness.
+        recovery:
+          $ref: '#/components/schemas/Recovery'
+          description: 'Recovery is why the task still has time to recover: cpu, disk, closed_port, undecided or unreadable.'
         stall:
           $ref: '#/components/schemas/Stall'
           description: Stall is what may hold up the task if its last probe has timed out.
@@ -2948,6 +2951,17 @@ components:
         Titles:
           anyOf: [{type: array, items: {type: string}}, {type: "null"}]
           description: of the columns
+    Recovery:
+      type: string
+      description: |-
+        Recovery is the evidence on which a failing task with data keeps or loses its time to recover.
+
+        - `cpu`: or it waits for one
+        - `disk`: likewise
+        - `closed_port`: as a database has while it replays its log
+        - `undecided`: it has shown none of these, but has not been watched for long
+        - `unreadable`: its node cannot tell
+      enum: [cpu, disk, closed_port, undecided, unreadable, idle]
     Release:
       type: object
       description: 'Release is one state of a stack: a revision of each of its services. GET /satl/v1/stacks/{name}/releases returns those that are kept, oldest first.'

@@ -14,6 +14,7 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
+	"satld/healthcheck/taskhealth"
 	"satld/internal/host/platform"
 	"satld/internal/host/program"
 	"satld/internal/model/condition"
@@ -69,6 +70,17 @@ func TestCauses(t *testing.T) {
 		"throttled": {
 			stopped(failedIn(probe.PhaseResponse, "timed_out"), func(e *evidence) { e.Stall.Throttled = 98 }),
 			hanging + "; its CPU limit stops it 98% of the time", "--limit-cpu", "",
+		},
+		"a recovery": {
+			func(w *world) {
+				task, e := w.task(api.TaskStateRunning, 3, 0), failedIn(probe.PhaseResponse, "timed_out")
+				task.Spec = *task.Spec.Copy()
+				task.Spec.GetContainer().Labels["satl.health.replace-after"] = "5m"
+				condition.Condition{Health: condition.Failing}.Put(&task.Status)
+				e.Recovery = taskhealth.UsesDisk
+				w.Evidence[task.ID] = e
+			},
+			hanging, "satld waits about 5m for it to recover, because it uses the disk", "",
 		},
 		"a lock in the database": {
 			stopped(failedIn(probe.PhaseResponse, "timed_out"), func(e *evidence) { e.Stall.Awaits = &condition.Server{Addr: server, Service: "db"} }),

@@ -19,7 +19,7 @@ import (
 // How long a failing task may rest until it counts as idle. With a probe that times out every 8 s, the first
 // sample is from the first failure, and the fourth failure, 24 s later, ends the wait.
 const (
-	// hangRest applies if the probe gets no answer, or 503. It ends before the doubt about a busy task does.
+	// hangRest applies if the probe gets no answer, or 503. It ends before a late probe does, and so adds no wait.
 	hangRest = 20 * time.Second
 	// errorRest applies to other failures of a command. That is how a database fails while it recovers.
 	errorRest = 45 * time.Second

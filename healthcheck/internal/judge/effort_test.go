@@ -164,3 +164,16 @@ func TestRestBeginsAgain(t *testing.T) {
 		}
 	}
 }
+
+// A server whose requests wait for another one is idle too, so a late probe still gets its time.
+func TestIdleTaskIsInDoubtOnlyWithAQueue(t *testing.T) {
+	for want, result := range map[taskhealth.Spared]probe.Result{taskhealth.InDoubt: timesOut, taskhealth.NotSpared: unavailable} {
+		r := newReplica(true, false)
+		r.facts = withPreset
+		r.facts.Admitted = true
+		r.probe(probe.Result{}, rests)
+		if r.fail(result, rests); r.Standing.Spared != want {
+			t.Errorf("%+v: spared is %d, want %d", result, r.Standing.Spared, want)
+		}
+	}
+}

@@ -124,6 +124,9 @@ func (s *step) spare() {
 // inDoubt reports whether the task may still turn out to be busy at a time, even if no probe passes until then.
 func (s *step) inDoubt(at time.Time) bool {
 	w, patience := &s.Probes[taskhealth.Live], condition.Patience
+	if w.Run.recovery == taskhealth.Idle && w.gauge.RulesOutQueue() {
+		return false // it turns its probes away, and does no other work either
+	}
 	if r := w.Rules; r.ReplaceAfter > 0 {
 		patience = min(patience, time.Duration(r.ReplaceAfter-1)*r.Interval)
 	}

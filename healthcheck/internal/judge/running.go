@@ -20,7 +20,7 @@ type Run struct {
 	FastestPass time.Duration // 0 if that is not known
 
 	counted  Streak              // the failures of the streak since the last excuse
-	recovery taskhealth.Recovery // at the last failure
+	recovery taskhealth.Recovery // at its last result, if that was a failure
 }
 
 // judgeRunning judges a result of a task that has passed before.
@@ -40,7 +40,7 @@ func (p *Probe) countPass() {
 	}
 	staysOut := p.Withdrawn && r.Passes+1 < p.Rules.ReturnAfter
 	p.pass()
-	r.counted = Streak{}
+	r.counted, r.recovery = Streak{}, ""
 	if staysOut {
 		p.Status, p.Withdrawn = taskhealth.Unhealthy, true
 		r.Passes++

@@ -261,7 +261,8 @@ func TestSlowReplayIsAwaited(t *testing.T) {
 	const rows = "4000000"
 	d.Docker(append(psql, "create table t (n int primary key); insert into t select generate_series(1, "+rows+")")...)
 
-	d.Docker("exec", id, "pkill", "-9", "-f", "background writer")
+	writer := d.Docker(append(psql, "select pid from pg_stat_activity where backend_type = 'background writer'")...)
+	d.Docker("exec", id, "sh", "-c", "kill -9 "+writer)
 	d.Docker("update", "--cpus", "0.02", id)
 	awaitStatus(d, "store", "satld waits about 5m for it to recover, because it uses the CPU")
 	slowedDown := time.Now()
