@@ -5,6 +5,7 @@ package services
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
@@ -14,7 +15,9 @@ import (
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/internal/model/deploys"
+	"satld/internal/model/stacks"
 	"satld/internal/util/fault"
+	"satld/orchestrator"
 )
 
 func (h *Handler) startDeploy(w http.ResponseWriter, r *http.Request) (err error) {
@@ -49,11 +52,24 @@ func (h *Handler) startDeploy(w http.ResponseWriter, r *http.Request) (err error
 
 func (h *Handler) inspectDeploy(w http.ResponseWriter, r *http.Request) (err error) {
 	var d *deploys.Deploy
-	h.Cluster.Store().View(func(tx store.ReadTx) { d, err = deploys.Get(tx, httpx.PathVar(r, "name"), httpx.PathVar(r, "id")) })
+	h.Cluster.Store().View(func(tx store.ReadTx) { d, err = currentDeploy(tx, httpx.PathVar(r, "name"), httpx.PathVar(r, "id")) })
 	if err != nil {
 		return err
 	}
 	return httpx.WriteJSON(w, http.StatusOK, d.Status())
+}
+
+// currentDeploy returns a deploy, and counts it as superseded as soon as another command has overtaken it. The leader records
+// that up to seconds later. Until then, a client would take a stopped service for one whose update has succeeded.
+func currentDeploy(tx store.ReadTx, stack, id string) (*deploys.Deploy, error) {
+	d, err := deploys.Get(tx, stack, id)
+	if err != nil || !d.Running() {
+		return d, err
+	}
+	if why := stacks.Read(tx, orchestrator.Revisions, stack, time.Now()).Overtaken(d); why != "" {
+		d.End(satl.DeploySuperseded, why)
+	}
+	return d, nil
 }
 
 // Render returns a service as clients see it.

@@ -195,6 +195,32 @@ func TestStopEndsADeploy(t *testing.T) {
 	p.ExpectSatl(2, "not found", "status shop_web")
 }
 
+// The second version of neverHealthy stays in its start period.
+const neverHealthy = `
+  web:
+    image: app:1
+    command: [/app]
+    healthcheck: {test: [CMD, sh, -c, "[ %s = 1 ]"], start_period: 1h, start_interval: 100ms, timeout: 30s}
+    deploy: {labels: {satl.update.canaries: "%s"}, update_config: {monitor: 100ms}}`
+
+func TestStopFailsAWaitingUpdate(t *testing.T) {
+	harness.Parallel(t)
+	p := notingProject{harness.NewSite(t, 1).Nodes[0], harness.ControlDir(t)}
+	for _, canaries := range []string{"0", "1"} {
+		for _, command := range []string{p.compose("stop"), "service scale -d shop_web=0"} {
+			p.ExpectSatl(0, "", p.up(fmt.Sprintf(neverHealthy, "1", canaries)))
+			out, stop := p.Background(filepath.Join(harness.Bin, "satl"), strings.Fields(p.up(fmt.Sprintf(neverHealthy, "2", canaries)))...)
+			p.AwaitTask(time.Minute, "shop_web", "the new version starts", func(x harness.Task) bool { return x.Status.State == "starting" })
+			p.ExpectSatl(0, "", command)
+			harness.Eventually(t, time.Minute, "the deploy fails after "+command, func() bool {
+				return strings.Contains(out.String(), "the deploy has failed: service shop_web was stopped")
+			})
+			stop()
+			p.ExpectSatl(0, "", p.compose("down"))
+		}
+	}
+}
+
 func TestCommandsBesideAMigration(t *testing.T) {
 	harness.Parallel(t)
 	p := notingProject{harness.NewSite(t, 1).Nodes[0], harness.ControlDir(t)}
