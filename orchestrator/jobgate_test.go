@@ -13,7 +13,9 @@ import (
 
 	"satld/internal/model/depends"
 	"satld/internal/model/dockerlabel"
+	"satld/internal/model/facts"
 	"satld/internal/model/revision"
+	"satld/internal/model/rolloutstate"
 	"satld/internal/model/traits"
 	"satld/orchestrator/internal/view"
 	"satld/swarmspec"
@@ -105,6 +107,26 @@ func TestFailedJobKeepsOldVersion(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestStopDuringAJobSkipsNoPromotion(t *testing.T) {
+	simulateStack(t, 2, runsOnce, labels(traits.LabelCanaries, "1"), func(s *sim) {
+		s.writeJob("v2")
+		s.change(inStack("v2"))
+		s.await(time.Minute, "the update waits for the job", func() bool { return rolloutstate.Of(s.service().UpdateStatus).HeldByJob() })
+		s.change(func(spec *api.ServiceSpec) {
+			spec.GetReplicated().Replicas, spec.Annotations.Labels[facts.Label] = 0, "kept-2"
+		})
+		time.Sleep(time.Minute)
+		s.change(func(spec *api.ServiceSpec) {
+			spec.GetReplicated().Replicas = 2
+			delete(spec.Annotations.Labels, facts.Label)
+		})
+		s.awaitHeld("v2", 1)
+		s.awaitServing("v1", 2)
+		s.mustPromote()
+		s.expectCompleted("v2", 2)
+	})
 }
 
 func TestRepeatedJobResumesRollout(t *testing.T) {

@@ -94,7 +94,8 @@ func modelOf(s *Snapshot) *Task {
 	if s.Rollout.Phase == rolloutstate.NotBegun || s.Service.PreviousSpec == nil {
 		return nil
 	}
-	heldBack := s.Rollout.InCanaryPhase() || s.Gate.Closed()
+	// A stop opens the gate. The status then still says that the update was waiting for a job, and so has had no canary.
+	heldBack := s.Rollout.InCanaryPhase() || s.Rollout.HeldByJob() || s.Gate.Closed()
 	if !heldBack && !s.Rollout.Paused() {
 		return nil // the rollout fills empty slots itself
 	}
