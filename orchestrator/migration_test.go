@@ -14,6 +14,7 @@ import (
 	"satld/internal/model/condition"
 	"satld/internal/model/depends"
 	"satld/internal/model/dockerlabel"
+	"satld/internal/model/facts"
 	"satld/orchestrator/task"
 )
 
@@ -79,6 +80,16 @@ func TestMigrationFollowsTheRulesOfJobs(t *testing.T) {
 			s.expectResults("v1 complete")
 			deploy(s, "v1", markMigration)
 		}, "v1 complete"},
+		"completed with the mark of 0.7.0": {nil, func(s *sim, _ *api.Task) {
+			s.expectResults("v1 complete")
+			deploy(s, "v1", unmarkMigration, labels(facts.Label, "migration"))
+			s.newLeader()
+			deploy(s, "v1", markMigration)
+		}, "v1 complete"},
+		"running with the mark of 0.7.0": {nil, func(s *sim, _ *api.Task) {
+			deploy(s, "v1", unmarkMigration, labels(facts.Label, "migration"))
+			deploy(s, "v2")
+		}, "v1 complete, v2 complete"},
 		"server with the same settings": {unmarkMigration, func(s *sim, _ *api.Task) { deploy(s, "v2") }, "v1 shutdown, v2 complete"},
 		"server becomes a migration": {func(spec *api.ServiceSpec) {
 			unmarkMigration(spec)

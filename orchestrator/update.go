@@ -3,7 +3,6 @@
 package orchestrator
 
 import (
-	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -290,7 +289,7 @@ func (u update) record() revision.History {
 // replicas and labels. An unchanged spec is Docker's way to resume a paused update.
 func besideRollout(old *api.Service, spec *api.ServiceSpec) bool {
 	before, after := old.Spec.Annotations.Labels, spec.Annotations.Labels
-	if reflect.DeepEqual(old.Spec.Mode, spec.Mode) && maps.Equal(before, after) {
+	if reflect.DeepEqual(old.Spec.Mode, spec.Mode) && revision.SameLabels(&old.Spec, spec) {
 		return false
 	}
 	next := &api.Service{Spec: *spec, UpdateStatus: old.UpdateStatus}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/internal/model/traits"
 	"satld/orchestrator/internal/view"
 	"satld/swarmspec"
@@ -37,6 +39,19 @@ func TestPausedUpdateStaysPaused(t *testing.T) {
 		s.expectCompleted("v2", 2)
 		s.rollback()
 		s.awaitServing("v1", 2)
+	})
+}
+
+// Releases write the facts of an unchanged file in different labels.
+func TestRedeployByAnotherReleaseResumesPausedUpdate(t *testing.T) {
+	withTwo(t, labels(policy.LabelDerived, "compose-times"), func(s *sim, _, _ *api.Task) {
+		s.setScript(byImage(map[string]func(*api.Task) script{"v2": failsAfter(3 * time.Second)}))
+		s.image("v2")
+		s.awaitStatus(api.UpdateStatus_PAUSED)
+		s.setScript(good)
+		time.Sleep(time.Minute) // until the last bad task has crashed
+		s.change(func(spec *api.ServiceSpec) { spec.Annotations.Labels = map[string]string{facts.Label: "docker-times"} })
+		s.expectCompleted("v2", 2)
 	})
 }
 
@@ -104,6 +119,34 @@ func TestHoldOutlivesItsTasks(t *testing.T) {
 				s.expectCompleted("v2", 4)
 			}, c.mode, labels(traits.LabelCanaries, "all", swarmspec.LabelCanaryTraffic, "none"))
 		})
+	}
+}
+
+func TestHoldOutlivesAnEarlyStop(t *testing.T) {
+	for name, stop := range map[string]func(*sim){"scaled to 0": func(s *sim) { s.change(scale(0)) }, "stopped": func(s *sim) {
+		s.change(func(spec *api.ServiceSpec) {
+			spec.GetReplicated().Replicas, spec.Annotations.Labels[facts.Label] = 0, "kept-4"
+		})
+	}} {
+		for _, after := range []time.Duration{0, time.Millisecond, 500 * time.Millisecond, time.Minute} {
+			t.Run(name+"/"+after.String(), func(t *testing.T) {
+				withCanaries(t, func(s *sim, _ []string) {
+					time.Sleep(time.Minute)
+					s.image("v2")
+					time.Sleep(after)
+					stop(s)
+					time.Sleep(time.Minute)
+					s.change(func(spec *api.ServiceSpec) {
+						spec.GetReplicated().Replicas = 4
+						delete(spec.Annotations.Labels, facts.Label)
+					})
+					s.awaitHeld("v2", 1)
+					s.awaitServing("v1", 4)
+					s.mustPromote()
+					s.expectCompleted("v2", 4)
+				}, labels(traits.LabelCanaries, "1"))
+			})
+		}
 	}
 }
 

@@ -43,7 +43,7 @@ func TestDocsListTheLabels(t *testing.T) {
 		},
 		"services": {
 			{policy.Label, policy.Production, "gives the service the [recommended settings](health/preset.md), and `none` turns them off; unset: the cluster's setting applies"},
-			{policy.LabelDerived, "eject,dns-vip", "satld lists here which settings the preset has filled in. `satl compose` writes `compose-times` here for a service with a healthcheck"},
+			{policy.LabelDerived, "eject,dns-vip", "satld lists here which settings the preset has filled in"},
 			{facts.Label, "migration", "`satl compose` and satld record here what Docker's settings cannot express, such as that the service is a migration"},
 			{healthcheck.LabelDrain, "5s", "how long a task keeps running between the end of its traffic and its [stop](health/stopping.md), at most " + display.Duration(maxDrain) + "; unset: until clients have stopped using the task"},
 			{healthcheck.LabelFailOpen, "true", "while no task is healthy, all running tasks [get traffic](health/traffic.md)"},

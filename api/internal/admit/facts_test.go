@@ -51,7 +51,7 @@ func TestMarkOfNoRestartKeyIsNoSetting(t *testing.T) {
 // Release 0.6.0 has kept the mark when a user added a limit.
 func TestLeftoverMarkReplacesNoTask(t *testing.T) {
 	spec := presetSpec(t, "", "")
-	facts.MarkMayComplete(spec)
+	markAsRelease070(spec)
 	spec.TaskTemplate.RestartPolicy.MaxAttempts = new(uint64(3))
 	spec.TaskTemplate.Placement = &swarm.Placement{}
 	old, err := storedSpec(spec)
@@ -66,12 +66,12 @@ func TestLeftoverMarkReplacesNoTask(t *testing.T) {
 
 func TestMigrationOutlastsNewDependencies(t *testing.T) {
 	spec := presetSpec(t, "", `"Labels":{},`)
-	facts.MarkMigration(spec.Labels)
+	markAsRelease070(spec)
 	service, shown := storeWithPreset(t, spec, nil, nil)
 	shown.Labels[depends.LabelCompose] = "db:service_started:false"
 	_, shown = storeWithPreset(t, shown, service, nil)
-	if got := shown.Labels[depends.LabelCompose]; got != ".:service_completed_successfully:false,db:service_started:false" {
-		t.Errorf("release 0.6.0 finds no migration in %q", got)
+	if !facts.IsMigration(shown.Labels) || shown.Labels[depends.LabelCompose] != "db:service_started:false" {
+		t.Errorf("labels %v", shown.Labels)
 	}
 }
 
@@ -83,7 +83,7 @@ func TestDockerTimesOutlastThePreset(t *testing.T) {
 		shown.Labels[policy.Label] = value
 		service, shown = storeWithPreset(t, shown, service, nil)
 	}
-	if shown.Labels[policy.LabelDerived] != "compose-times" {
+	if !facts.DockerTimes(shown.Labels) || shown.Labels[policy.LabelDerived] != "" {
 		t.Errorf("labels %v", shown.Labels)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"satld/api/satl"
 	"satld/internal/model/depends"
 	"satld/internal/model/deploys"
+	"satld/internal/model/facts"
 	"satld/internal/model/stacks"
 	"satld/internal/store/limits"
 	"satld/internal/store/storepeek"
@@ -98,6 +99,16 @@ func TestConditionsOfADeploy(t *testing.T) {
 				t.Errorf("web has the image %s", image)
 			}
 		})
+	}
+}
+
+func TestMigrationWaitsForAnUnchangedDependency(t *testing.T) {
+	s, specs := newShop(t), specsOf("web:2 worker:1")
+	specs[0].Annotations.Labels[depends.LabelAfter] = "worker"
+	facts.MarkMigration(specs[0].Annotations.Labels)
+	s.start(deploys.Deploy{}, specs)
+	if image := s.service("web").Spec.Task.GetContainer().Image; image != "web:1" {
+		t.Errorf("the migration has the image %s before its dependency was seen healthy", image)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/internal/model/depends"
+	"satld/internal/model/facts"
 )
 
 const orderedFile = `services:
@@ -32,8 +33,7 @@ func TestDependenciesWhateverIsSelected(t *testing.T) {
 	want := map[string]string{
 		"web": "cache:service_started:true,db:service_healthy:true,migrate:service_completed_successfully:false," +
 			"tool:service_completed_successfully:false:optional",
-		"migrate": ".:service_completed_successfully:false,db:service_started:false",
-		"seed":    ".:service_completed_successfully:false",
+		"migrate": "db:service_started:false",
 		"tool":    "seed:service_completed_successfully:false",
 	}
 	first := map[string]stacktypes.ServiceConfig{}
@@ -45,6 +45,9 @@ func TestDependenciesWhateverIsSelected(t *testing.T) {
 		for _, s := range p.Stack.Services {
 			if got := s.Deploy.Labels[depends.LabelCompose]; got != want[s.Name] {
 				t.Errorf("%+v: %s depends on %s", c, s.Name, got)
+			}
+			if got := facts.IsMigration(s.Deploy.Labels); got != (s.Name == "migrate" || s.Name == "seed") {
+				t.Errorf("%+v: %s is a migration: %t", c, s.Name, got)
 			}
 			if before, seen := first[s.Name]; !seen {
 				first[s.Name] = s
@@ -66,7 +69,7 @@ func TestOnlyPlainServicesMayEnd(t *testing.T) {
 	for name, s := range p.model.Services {
 		var spec swarm.ServiceSpec
 		p.allowEnd(s, &spec)
-		if mayEnd := spec.TaskTemplate.RestartPolicy != nil; mayEnd != (name == "cache") {
+		if mayEnd := facts.OfRequest(&spec).MayComplete; mayEnd != (name == "cache") {
 			t.Errorf("%s may end: %t", name, mayEnd)
 		}
 	}

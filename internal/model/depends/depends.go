@@ -23,7 +23,7 @@ const (
 // optional follows Docker's three fields for required: false, which they cannot express.
 const optional = "optional"
 
-// Itself is the name of an item of LabelCompose that is no dependency, but a mark of package facts.
+// Itself is the name of an item of LabelCompose that is no dependency. Releases up to 0.7.0 mark a migration with it.
 const Itself = "."
 
 // Condition is what a service waits for.

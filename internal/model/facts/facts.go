@@ -3,8 +3,8 @@
 // Package facts has what satld knows about a service beyond Docker's settings, as one typed Record. No other package
 // reads or writes its stored forms.
 //
-// Label holds the facts that must outlast a change of any setting. Earlier releases know some of them only as marks in
-// those settings, so clients send the marks, and Settle writes both. Stopped and Filled are stored in their released forms
+// Label holds the facts that must outlast a change of any setting. Releases up to 0.7.0 have written some of them as marks
+// in other settings, and each such mark has one reader here. Stopped and Filled are stored in their released forms
 // alone: earlier clients and managers edit these, so a second copy could only disagree.
 //
 // Rules: docs/reference/compose.md and docs/reference/health/preset.md.
@@ -94,11 +94,7 @@ func OfRequest(spec *swarm.ServiceSpec) Record {
 func OfCompose(labels map[string]string) bool { return lists(labels[Label], itemCompose) }
 
 // MarkCompose adds Record.Compose to labels, which must not be nil.
-func MarkCompose(labels map[string]string) {
-	if !OfCompose(labels) {
-		labels[Label] = strings.TrimSuffix(itemCompose+","+labels[Label], ",")
-	}
-}
+func MarkCompose(labels map[string]string) { labels[Label] = withItem(labels[Label], itemCompose) }
 
 // OneByOne returns Record.OneByOne from the labels of a service.
 func OneByOne(labels map[string]string) bool { return lists(labels[Label], itemOneByOne) }
@@ -117,9 +113,14 @@ func StateOneByOne(spec *swarm.ServiceSpec, chosen bool) {
 
 // addItem adds an item to Label, unless that lists it.
 func addItem(spec *swarm.ServiceSpec, item string) {
-	if !lists(spec.Labels[Label], item) {
-		putLabel(spec, Label, strings.TrimPrefix(spec.Labels[Label]+","+item, ","))
+	putLabel(spec, Label, withItem(spec.Labels[Label], item))
+}
+
+func withItem(list, item string) string {
+	if lists(list, item) {
+		return list
 	}
+	return strings.TrimPrefix(list+","+item, ",")
 }
 
 // DeniesOneByOne reports whether a client has stated that the user has set no parallelism of 1. Settle drops that statement.
@@ -137,16 +138,10 @@ func HasParallelismOne(spec *swarm.ServiceSpec) bool {
 // of a setting has overwritten, and removes those that it would turn into settings. stored is the spec so far, or nil.
 func (r Record) Settle(spec *swarm.ServiceSpec, stored *api.ServiceSpec) {
 	r.PutLabels(spec)
-	if r.Migration {
-		MarkMigration(spec.Labels)
-	}
 	if r.Stopped {
 		keepStopped(spec)
 	}
-	// An earlier release may have left the mark beside other values. Its removal must not replace tasks by itself.
-	if stored == nil || storedPolicy(stored.Task.Restart) != requestedPolicy(spec.TaskTemplate.RestartPolicy) {
-		putWindowMark(spec.TaskTemplate.RestartPolicy, r.MayComplete)
-	}
+	settleWindow(spec.TaskTemplate.RestartPolicy, r.MayComplete, stored)
 }
 
 // ChooseRestart records that the user has set the restart condition in an update. Only the client can tell if it keeps its value.
@@ -189,12 +184,7 @@ func (r Record) PutLabels(spec *swarm.ServiceSpec) {
 		items = append(items, prefixUnset+name)
 	}
 	putLabel(spec, Label, strings.Join(items, ","))
-
-	filled := r.Filled.String()
-	if r.DockerTimes && filled == "" { // the preset implies these times
-		filled = dockerTimesMark
-	}
-	putLabel(spec, policy.LabelDerived, filled)
+	putLabel(spec, policy.LabelDerived, r.Filled.String())
 }
 
 // putLabel sets a label, or removes it if the value is "".

@@ -15,6 +15,9 @@ const BriefRun = time.Minute
 
 // windowMark is the mark of Record.MayComplete: the window of the policy on-failure without a limit of attempts.
 // A window means nothing without that limit, and no user would choose this value.
+//
+// Release 0.7.0 understands Label alone, but its clients send this mark, and its managers store it. If the tasks lacked
+// the mark, its leader would then replace them for an unchanged file. So settleWindow writes it while clusters mix with 0.7.0.
 const windowMark = time.Minute + time.Millisecond
 
 // restartPolicy is the part of a restart policy that concerns the mark.
@@ -74,20 +77,38 @@ func RestartWindow(stored time.Duration) time.Duration {
 	return stored
 }
 
-// MarkMayComplete gives a spec without a restart policy the mark of Record.MayComplete.
+// MarkMayComplete adds Record.MayComplete to a spec without a restart policy.
 func MarkMayComplete(spec *swarm.ServiceSpec) {
-	spec.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionOnFailure, Window: new(windowMark)}
+	spec.TaskTemplate.RestartPolicy = &swarm.RestartPolicy{Condition: swarm.RestartPolicyConditionOnFailure}
+	addItem(spec, itemMayComplete)
 }
 
-// putWindowMark adds or removes the mark. It leaves the user's own window, and adds none to the user's limit of attempts.
-func putWindowMark(p *swarm.RestartPolicy, mayComplete bool) {
-	now := requestedPolicy(p)
-	if p == nil || RestartWindow(now.window) != 0 {
+// settleWindow decides whether a policy that is about to be stored has the mark. stored is the spec so far, or nil.
+func settleWindow(p *swarm.RestartPolicy, mayComplete bool, stored *api.ServiceSpec) {
+	requested := requestedPolicy(p)
+	marked := mayComplete && requested.attempts == 0 // with a limit, the window would have an effect
+	if stored != nil && MayComplete(stored) == mayComplete {
+		if old := storedPolicy(stored.Task.Restart); old.unmarked() == requested.unmarked() {
+			marked = old.window == windowMark // the mark alone must not replace tasks
+		}
+	}
+	putWindowMark(p, marked)
+}
+
+func (p restartPolicy) unmarked() restartPolicy {
+	p.window = RestartWindow(p.window)
+	return p
+}
+
+// putWindowMark adds or removes the mark. It leaves the user's own window.
+func putWindowMark(p *swarm.RestartPolicy, marked bool) {
+	window := requestedPolicy(p).window
+	if p == nil || RestartWindow(window) != 0 {
 		return
 	}
-	if mayComplete && now.attempts == 0 {
+	if marked {
 		p.Window = new(windowMark)
-	} else if now.window == windowMark {
+	} else if window == windowMark {
 		p.Window = nil
 	}
 }

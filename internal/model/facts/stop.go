@@ -15,8 +15,9 @@ import (
 	"satld/internal/model/crontab"
 )
 
-// Global services and cron jobs have no replicas to scale to 0. Their marks are ordinary parts of a spec, so every
-// leader obeys them, and the next deploy removes them.
+// Global services and cron jobs have no replicas to scale to 0. Their marks are ordinary parts of a spec, which the next
+// deploy removes. An item of Label cannot replace them: a leader of release 0.7.0 would run the stopped service on
+// every node, and the stopped job on its schedule.
 const (
 	noNode = "node.id==stopped"
 	never  = "0 0 30 2 *"

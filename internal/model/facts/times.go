@@ -8,7 +8,7 @@ import (
 	"satld/internal/model/policy"
 )
 
-// dockerTimesMark is the mark of Record.DockerTimes. It is the only item of policy.LabelDerived.
+// dockerTimesMark is how releases up to 0.7.0 write Record.DockerTimes: as the only item of policy.LabelDerived.
 const dockerTimesMark = "compose-times"
 
 // DockerTimes returns Record.DockerTimes from the labels of a service, or a task's copy of them.
@@ -16,5 +16,5 @@ func DockerTimes(labels map[string]string) bool {
 	return lists(labels[Label], itemDockerTimes) || labels[policy.LabelDerived] == dockerTimesMark
 }
 
-// MarkDockerTimes gives a spec without policy.Probe.ShortTimes the mark of Record.DockerTimes.
-func MarkDockerTimes(spec *swarm.ServiceSpec) { putLabel(spec, policy.LabelDerived, dockerTimesMark) }
+// MarkDockerTimes adds Record.DockerTimes to a spec.
+func MarkDockerTimes(spec *swarm.ServiceSpec) { addItem(spec, itemDockerTimes) }

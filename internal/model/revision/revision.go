@@ -171,6 +171,11 @@ func Same(a, b *api.ServiceSpec) bool {
 	return reflect.DeepEqual(essence(a), essence(b))
 }
 
+// SameLabels reports whether two specs have the same labels, apart from those that make no new revision.
+func SameLabels(a, b *api.ServiceSpec) bool {
+	return maps.Equal(withoutNotes(a.Annotations.Labels), withoutNotes(b.Annotations.Labels))
+}
+
 // essence returns a shallow copy of a spec without its replicas, their ID, registry credentials and the notes of a deploy.
 func essence(spec *api.ServiceSpec) api.ServiceSpec {
 	e := *spec

@@ -105,8 +105,8 @@ func (s *Stack) enforced(it, dependency *deploys.Item) bool {
 		return true
 	case !exists:
 		return it.Known.ID == ""
-	case it.Spec.Annotations.Labels[depends.LabelCompose] != "": // as in Docker Compose, it must be healthy even if it is unchanged
-		return false
+	case it.Spec.Annotations.Labels[depends.LabelCompose] != "", facts.IsMigration(it.Spec.Annotations.Labels):
+		return false // as in Docker Compose, it must be healthy even if it is unchanged
 	}
 	return !dependency.Changes && other.history.Current().Outcome != revision.RollingOut
 }

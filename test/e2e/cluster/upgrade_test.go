@@ -45,6 +45,7 @@ func TestUpgrade(t *testing.T) {
 			t.Run("node", func(t *testing.T) { testUpgrade(t, release, (*upgrade).nodeByNode) })
 			if filepath.Base(release) == previousRelease {
 				t.Run("path", func(t *testing.T) { testDataPathWithRelease(t, release) })
+				t.Run("redeploy", func(t *testing.T) { testRedeployWithRelease(t, release) })
 				t.Run("strangers", func(t *testing.T) { testStrangersWithRelease(t, release) })
 				t.Run("cluster", func(t *testing.T) { testUpgrade(t, release, (*upgrade).nodeByNode, "manager", "manager", "worker") })
 			} else {

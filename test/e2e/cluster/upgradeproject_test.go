@@ -3,11 +3,14 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"satld/test/e2e/internal/harness"
 )
@@ -72,3 +75,74 @@ func testUpgradeOfAProject(t *testing.T, release string) {
 		up(release, 5, "migrate5 web5")
 	}
 }
+
+// notingJob has a healthcheck, which gives it a fact.
+const notingJob = `  seed:
+    image: app:1
+    command: [sh, -c, "echo seed >>/data/starts"]
+    volumes: ["%[2]s:/data"]
+    healthcheck: {test: [CMD, "true"], interval: 1s, timeout: 30s}
+    deploy: {mode: replicated-job}
+`
+
+// The releases write the facts of a project differently. That starts nothing, whichever client, manager and leader meet.
+func testRedeployWithRelease(t *testing.T, release string) {
+	s, data := harness.NewSite(t, 0), harness.ControlDir(t)
+	s.Programs = release
+	old := s.AddNode()
+	s.Programs = ""
+	today := s.AddNode()
+	s.Join(1, "manager")
+	file, starts := filepath.Join(old.Dir, "compose.yaml"), filepath.Join(data, "starts")
+	run := func(client string, manager *harness.Daemon, command string) (started string) {
+		t.Helper()
+		harness.WriteFile(t, starts, "")
+		out, stderr, err := manager.Client(filepath.Join(client, "satl"), nil, strings.Fields(command)...)
+		noted, readErr := os.ReadFile(filepath.Clean(starts))
+		if err := errors.Join(err, readErr); err != nil {
+			t.Fatalf("%s: %v\n%s%s", command, err, out, stderr)
+		}
+		return strings.Join(strings.Fields(string(noted)), " ")
+	}
+	expect := func(want, client string, manager *harness.Daemon, command string) {
+		t.Helper()
+		if got := run(client, manager, command); got != want {
+			t.Errorf("%s of %s through %s: %q have started, want %q", command, client, manager.Dir, got, want)
+		}
+	}
+	up := "compose -f " + file + " up"
+	repeat := func() {
+		t.Helper()
+		tasks := today.Docker("service", "ps", "-q", "shop_db", "shop_web", "shop_seed")
+		for _, manager := range []*harness.Daemon{old, today} {
+			expect("", release, manager, up)
+			expect("", harness.Bin, today, "service scale -d shop_db=1 shop_web=1 shop_migrate=1")
+			for _, name := range []string{"shop_db", "shop_web", "shop_migrate"} {
+				expect("", harness.Bin, today, "service update -d --label-add note=1 "+name)
+				expect("", release, manager, "service rollback -d "+name)
+			}
+			expect("migrate1", harness.Bin, manager, up) // today's client repeats what has exited
+		}
+		if now := today.Docker("service", "ps", "-q", "shop_db", "shop_web", "shop_seed"); !slices.Equal(sortedFields(now), sortedFields(tasks)) {
+			t.Errorf("the tasks were %s, and are %s", tasks, now)
+		}
+	}
+	harness.WriteFile(t, file, fmt.Sprintf(notingProject+notingJob, 1, data))
+	run(harness.Bin, today, up)
+	repeat()
+
+	id := harness.Node(t, old)
+	today.Docker("node", "demote", id)
+	s.Leader(0)
+	harness.Eventually(t, time.Minute, "the release's node is a worker", func() bool {
+		return old.Docker("info", "--format", "{{.Swarm.ControlAvailable}}") == "false"
+	})
+	today.Docker("node", "promote", id)
+	harness.Eventually(t, time.Minute, "the release's node is a manager", func() bool {
+		_, _, err := old.Try("node", "ls")
+		return err == nil
+	})
+	repeat()
+}
+
+func sortedFields(text string) []string { return slices.Sorted(slices.Values(strings.Fields(text))) }
