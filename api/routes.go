@@ -45,8 +45,9 @@ func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher)
 	c, log, events := cfg.Cluster, cfg.Logger, cfg.Events
 	gate := access.Gate{Cluster: c, LoadTimeout: cfg.ReadyTimeout, LeaderTimeout: cfg.LeaderTimeout}
 	joiner := networkops.Joiner{Catalog: cfg.NetworkOps.Catalog, Gate: gate}
+	writer := objects.ServiceWriter{Cluster: c, Pin: cfg.Images.Pin}
 	checker := &admit.Checker{
-		Cluster: c, Networks: cfg.NetworkOps, Joiner: joiner, Images: cfg.Images, Containers: cfg.Containers,
+		Cluster: c, Writer: writer, Networks: cfg.NetworkOps, Joiner: joiner, Images: cfg.Images, Containers: cfg.Containers,
 		NodeName: cfg.NodeName, Runtime: cfg.Runtime, PortBusy: cfg.PortBusy,
 	}
 
@@ -66,7 +67,7 @@ func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher)
 	lg := &logs.Handler{Cluster: c, Gate: gate, Containers: cfg.Containers, Events: events, Log: log}
 	filters := &routing.Handler{Cluster: c, Table: cfg.Routes, Ruleset: cfg.Ruleset, Log: log}
 	svc := &services.Handler{
-		Cluster: c, Writer: objects.ServiceWriter{Cluster: c, Pin: cfg.Images.Pin}, Networks: joiner.Catalog, Admit: checker,
+		Cluster: c, Writer: writer, Networks: joiner.Catalog, Admit: checker,
 		Containers: cfg.Containers, Apps: cfg.Apps, AskPeer: cfg.PeerHealth, Observed: cfg.Observed, Choice: cfg.Choice, Examiner: examiner, Evidence: cfg.Evidence, Log: log,
 		DeletedTask: lg.Sources.Deleted, Annotate: notifier.Annotate, Obstacles: filters.Known,
 	}
@@ -74,7 +75,7 @@ func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher)
 	mon := &monitoring.Handler{Cluster: c, Containers: cfg.Containers, Recorder: cfg.History, Deploys: cfg.Deploys, Examiner: examiner, Log: log}
 	try := &trials.Handler{Cluster: c, Gate: gate, Admit: checker, Try: cfg.TryProbes}
 	once := &oneoffs.Handler{
-		Cluster: c, Gate: gate, Admit: checker, Writer: svc.Writer, CopyImage: cfg.VolumeOps.CopyImage, Create: cfg.CreateOneOff, Grant: cfg.GrantAddress,
+		Cluster: c, Gate: gate, Admit: checker, Writer: writer, CopyImage: cfg.VolumeOps.CopyImage, Create: cfg.CreateOneOff, Grant: cfg.GrantAddress,
 	}
 	procs := &processes.Handler{Cluster: c, Containers: cfg.Containers, OverrideStop: cfg.OverrideStop}
 	networkUsers := networks.Users{Cluster: c, Containers: cfg.Containers, Log: log}

@@ -4,7 +4,7 @@
 //
 // Each kind of object has its file: container.go (with endpoints.go and resources.go), service.go
 // (with task.go, ports.go, labels.go and warnings.go), stack.go, network.go, image.go and swarm.go.
-// Rules for both containers and services are in checkOptions.
+// Rules for both containers and services are in checkOptions. Every service, also that of a dry run, takes the steps in change.go.
 package admit
 
 import (
@@ -14,7 +14,6 @@ import (
 	"unicode"
 
 	"github.com/docker/docker/api/types/container"
-	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/sys/signal"
 
 	"satld/cluster/networkops"
@@ -27,6 +26,7 @@ import (
 // Checker admits what depends on the state of the cluster or of this node.
 type Checker struct {
 	Cluster    objects.Store
+	Writer     objects.ServiceWriter // only prepares specs
 	Networks   *networkops.Operator
 	Joiner     networkops.Joiner
 	Images     LayeredImages
@@ -37,8 +37,6 @@ type Checker struct {
 	NodeName string
 	Runtime  string                               // the OCI runtime, by name or path
 	PortBusy func(proto string, port uint32) bool // see PortInUse
-
-	planned []swarm.ServiceSpec // see Together
 }
 
 // checkOptions refuses invalid values of the options that both containers and services have, so

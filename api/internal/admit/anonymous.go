@@ -38,15 +38,15 @@ func anonymousVolumeWarnings(spec *swarm.ServiceSpec, ofImage map[string]struct{
 	return []string{fmt.Sprintf("service %s: each new task loses the files in %s: to keep them, mount a named volume there", spec.Name, strings.Join(d.Scratch, ", "))}
 }
 
-// KeptWarnings tells the creator of a service that its replicas will keep unnamed volumes, which Swarm's do not. Without
-// the image on this node, it knows only those of the spec. A deploy shows NewDescription instead.
-func (k *Checker) KeptWarnings(spec *api.ServiceSpec) []string {
-	hold, held := k.traitsOf(spec, k.withImageVolumes(spec, traits.Seen{})).Held(traits.WritesUnnamed)
+// keptWarnings tells the creator of a service that its replicas will keep unnamed volumes, which Swarm's do not. Without
+// the image on this node, it knows only those of the spec.
+func (c *Change) keptWarnings() []string {
+	hold, held := c.traitsOf(c.Next, c.withImageVolumes(c.Next, traits.Seen{})).Held(traits.WritesUnnamed)
 	if !held {
 		return nil
 	}
 	return escape.Lines([]string{fmt.Sprintf("service %s keeps %s, so each replica stays on its node, and updates stop it first. %s",
-		spec.Annotations.Name, hold.Name, noDataAdvice(spec))})
+		c.spec.Name, hold.Name, noDataAdvice(c.Next))})
 }
 
 // noDataAdvice says how a service ceases to keep its unnamed volumes.
@@ -57,22 +57,19 @@ func noDataAdvice(spec *api.ServiceSpec) string {
 	return "If it keeps no data there, deploy once with --renew-anon-volumes, and set start-first" + howFor(spec, startFirst)
 }
 
-// UnnamedWarnings says what the next spec of a service means for the unnamed volumes that it keeps. next is nil
-// for a removal, and current at creation.
-func (k *Checker) UnnamedWarnings(next *api.ServiceSpec, current *api.Service) (warnings []string) {
-	if current == nil {
-		return nil
+// unnamedWarnings says what an update means for the unnamed volumes that a service keeps. Next is nil for a removal.
+func (c *Change) unnamedWarnings() (warnings []string) {
+	current := c.Current
+	name, ofReplicas := current.Spec.Annotations.Name, c.unnamedOfEach()
+	if c.Next == nil {
+		return c.leftBehindWarnings(nil, ofReplicas)
 	}
-	name, ofReplicas := current.Spec.Annotations.Name, k.unnamedOfEach(current)
-	if next == nil {
-		return k.leftBehindWarnings(&current.Spec, nil, ofReplicas)
-	}
-	next = k.identified(next, current)
+	next := c.identified()
 	if renews(current, next) {
 		return renewalWarnings(&current.Spec, next, ofReplicas)
 	}
-	warnings = k.leftBehindWarnings(&current.Spec, next, ofReplicas)
-	if k.returnsToUnnamed(next, current) {
+	warnings = c.leftBehindWarnings(next, ofReplicas)
+	if c.returnsToUnnamed() {
 		warnings = append(warnings, fmt.Sprintf("WARNING: the next tasks of service %s get the unnamed volumes that it has left behind, with their old files: "+
 			"if it must not have these, find the volumes with `satl volume ls`, and remove them", name))
 	}
@@ -83,9 +80,9 @@ func (k *Checker) UnnamedWarnings(next *api.ServiceSpec, current *api.Service) (
 	if traits.OfService(next).Order != traits.ChosenStartFirst {
 		return warnings
 	}
-	if data, keeps := k.keptUnnamed(next, current); keeps {
+	if hold, held := c.traitsAfter().Held(traits.WritesUnnamed); held {
 		warnings = append(warnings, escape.Line(fmt.Sprintf("WARNING: service %s keeps its data in %s, so updates stop it first in spite of start-first: %s",
-			name, data, giveUpUnnamed)))
+			name, hold.Name, giveUpUnnamed)))
 	}
 	return warnings
 }
@@ -99,32 +96,34 @@ func sharesInstead(spec *api.ServiceSpec, unnamed replica.Volumes) bool {
 }
 
 // releaseUnnamed makes a spec replace the tasks if it ceases to keep their unnamed volumes. The deploy that warns of that is
-// then the one that does it, and its rollback returns to the volumes. current is nil at creation.
-func (k *Checker) releaseUnnamed(next *api.ServiceSpec, current *api.Service) {
-	if current == nil || traits.FromStore(next).KeepsUnnamed() || traits.FromStore(k.identified(next, current)).KeepsUnnamed() {
+// then the one that does it, and its rollback returns to the volumes.
+func (c *Change) releaseUnnamed() {
+	next, current := c.Next, c.Current
+	if current == nil || traits.FromStore(next).KeepsUnnamed() || traits.FromStore(c.identified()).KeepsUnnamed() {
 		return
 	}
-	if traits.FromStore(&current.Spec).KeepsUnnamed() && len(k.unnamedOf(current)) > 0 {
+	if traits.FromStore(&current.Spec).KeepsUnnamed() && len(c.unnamedOfEach()) > 0 {
 		next.Task.ForceUpdate = max(next.Task.ForceUpdate, current.Spec.Task.ForceUpdate+1)
 	}
 }
 
-// returnsToUnnamed reports whether an identified spec undoes releaseUnnamed.
-func (k *Checker) returnsToUnnamed(next *api.ServiceSpec, current *api.Service) (returns bool) {
+// returnsToUnnamed reports whether an update undoes releaseUnnamed.
+func (c *Change) returnsToUnnamed() (returns bool) {
+	next, current := c.identified(), c.Current
 	if traits.FromStore(&current.Spec).KeepsUnnamed() || !traits.FromStore(next).KeepsUnnamed() {
 		return false
 	}
-	k.Cluster.Store().View(func(tx store.ReadTx) {
+	c.k.Cluster.Store().View(func(tx store.ReadTx) {
 		returns = store.GetResource(tx, replica.OfService(current.ID, next.Annotations.Labels).Record()) != nil
 	})
 	return returns
 }
 
-// identified returns the next spec of a service with the replica.ID that the leader will store in it.
-func (k *Checker) identified(next *api.ServiceSpec, current *api.Service) *api.ServiceSpec {
-	out := *next
-	k.Cluster.Store().View(func(tx store.ReadTx) {
-		out.Annotations.Labels = revision.ReplicaAfter(tx, current, next).Put(next.Annotations.Labels)
+// identified returns the spec of an update with the replica.ID that the leader will store in it.
+func (c *Change) identified() *api.ServiceSpec {
+	out := *c.Next
+	c.k.Cluster.Store().View(func(tx store.ReadTx) {
+		out.Annotations.Labels = revision.ReplicaAfter(tx, c.Current, c.Next).Put(c.Next.Annotations.Labels)
 	})
 	return &out
 }
@@ -135,9 +134,10 @@ func renews(current *api.Service, next *api.ServiceSpec) bool {
 }
 
 // leftBehindWarnings names the unnamed volumes of replicas that the next spec, which may be nil, does not mount.
-func (k *Checker) leftBehindWarnings(current, next *api.ServiceSpec, ofReplicas []replica.Volumes) (warnings []string) {
+func (c *Change) leftBehindWarnings(next *api.ServiceSpec, ofReplicas []replica.Volumes) (warnings []string) {
+	current := &c.Current.Spec
 	for _, unnamed := range ofReplicas {
-		for _, data := range leftBehind(current, next, k.withImageVolumes(cmp.Or(next, current), traits.Seen{Unnamed: unnamed})) {
+		for _, data := range leftBehind(current, next, c.withImageVolumes(cmp.Or(next, current), traits.Seen{Unnamed: unnamed})) {
 			warnings = append(warnings, fmt.Sprintf("WARNING: service %s leaves its data in %s behind: a rollback returns to it, "+
 				"and `satl volume clone %s NAME` copies it to a named volume", current.Annotations.Name, data, data.Mount.Source))
 		}
@@ -179,33 +179,11 @@ func renewalWarnings(current, next *api.ServiceSpec, ofReplicas []replica.Volume
 
 const giveUpUnnamed = "if you do not need these files, mount a tmpfs there, or run `satl compose up --renew-anon-volumes`"
 
-// checkCanaryData refuses canaries that could not start, because the old task has an unnamed volume to itself.
-func (k *Checker) checkCanaryData(next *api.ServiceSpec, current *api.Service) error {
-	if data, keeps := k.keptUnnamed(k.identified(next, current), current); keeps {
-		return fault.Conflict("label %s: a canary cannot share %s: remove the label, or %s", traits.LabelCanaries, data, giveUpUnnamed)
-	}
-	return nil
-}
-
-// keptUnnamed returns an unnamed volume that a service keeps with an identified spec.
-func (k *Checker) keptUnnamed(next *api.ServiceSpec, current *api.Service) (name string, keeps bool) {
-	hold, held := k.traitsAfter(next, current).Held(traits.WritesUnnamed)
-	return hold.Name, held
-}
-
-// unnamedOf returns the unnamed volumes of a service's first replica that has any.
-func (k *Checker) unnamedOf(s *api.Service) replica.Volumes {
-	if ofReplicas := k.unnamedOfEach(s); len(ofReplicas) > 0 {
-		return ofReplicas[0]
-	}
-	return nil
-}
-
-// unnamedOfEach returns the unnamed volumes in which the tasks of a service keep data, for each replica that has any.
-func (k *Checker) unnamedOfEach(s *api.Service) (ofReplicas []replica.Volumes) {
+// unnamedOfEach returns the unnamed volumes in which the tasks of the service keep data, for each replica that has any.
+func (c *Change) unnamedOfEach() (ofReplicas []replica.Volumes) {
 	byID := map[replica.ID]replica.Volumes{}
-	k.Cluster.Store().View(func(tx store.ReadTx) {
-		for _, t := range traits.Current(storepeek.TasksOf(tx, s.ID)) {
+	c.k.Cluster.Store().View(func(tx store.ReadTx) {
+		for _, t := range traits.Current(storepeek.TasksOf(tx, c.Current.ID)) {
 			if replica.HasVolumes(t) {
 				byID[replica.Of(t)] = replica.VolumesOf(t)
 			}
@@ -218,16 +196,16 @@ func (k *Checker) unnamedOfEach(s *api.Service) (ofReplicas []replica.Volumes) {
 }
 
 // checkReplicaID refuses a copy of another service's replica.ID, with which both would write to the same volumes.
-func (k *Checker) checkReplicaID(spec *swarm.ServiceSpec) error {
-	id := replica.In(spec.Labels)
+func (c *Change) checkReplicaID() error {
+	id := replica.In(c.spec.Labels)
 	if id == "" {
 		return nil
 	}
 	if id.IsFurther() {
 		return fault.Invalid("label %s=%s names one replica of another service: leave it out", replica.Label, id)
 	}
-	for _, s := range objects.Services(k.Cluster) {
-		if other := s.Spec.Annotations; other.Name != spec.Name && replica.OfService(s.ID, other.Labels) == id {
+	for _, s := range objects.Services(c.k.Cluster) {
+		if other := s.Spec.Annotations; other.Name != c.spec.Name && replica.OfService(s.ID, other.Labels) == id {
 			return fault.Conflict("label %s=%s belongs to service %s and its unnamed volumes: leave it out", replica.Label, id, other.Name)
 		}
 	}

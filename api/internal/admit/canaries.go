@@ -62,13 +62,16 @@ func canaryWarnings(spec *swarm.ServiceSpec, onHost bool) (warnings []string) {
 	return warnings
 }
 
-// Canaries refuses an update with canaries beside a task with an unnamed volume.
-func (k *Checker) Canaries(spec *api.ServiceSpec, current *api.Service) error {
-	c := canariesOf(spec.Annotations.Labels)
-	if c.Count == 0 || sameTasks(spec, &current.Spec) { // such as scaling, which starts no canaries
+// checkCanaries refuses canaries that could not start, because the old task has an unnamed volume to itself.
+func (c *Change) checkCanaries() error {
+	hasCanaries := c.Current != nil && c.request.purpose.startsCanaries() && canariesOf(c.spec.Labels).Count != 0
+	if !hasCanaries || sameTasks(c.Next, &c.Current.Spec) { // such as scaling, which starts no canaries
 		return nil
 	}
-	return k.checkCanaryData(spec, current)
+	if hold, held := c.traitsAfter().Held(traits.WritesUnnamed); held {
+		return fault.Conflict("label %s: a canary cannot share %s: remove the label, or %s", traits.LabelCanaries, hold.Name, giveUpUnnamed)
+	}
+	return nil
 }
 
 // sameTasks reports whether two specs differ in no more than their tasks' registry credentials, their

@@ -44,16 +44,16 @@ func claimWarnings(nodes []*api.Node, ports []wantedPort) (warnings []string) {
 	return warnings[:min(len(warnings), maxClaimWarnings)]
 }
 
-func (k *Checker) serviceClaimWarnings(spec *api.ServiceSpec) (warnings []string) {
-	if spec.Endpoint == nil || len(spec.Endpoint.Ports) == 0 {
+func (c *Change) claimWarnings() (warnings []string) {
+	if c.Next.Endpoint == nil || len(c.Next.Endpoint.Ports) == 0 {
 		return nil
 	}
 	var ports []wantedPort
-	for _, p := range spec.Endpoint.Ports {
+	for _, p := range c.Next.Endpoint.Ports {
 		ports = append(ports, wantedPort{objects.Lower(p.Protocol), uint16(p.PublishedPort), portaddr.Addrs(p.Name)}) //nolint:gosec // admitPorts has checked it
 	}
-	for _, w := range claimWarnings(objects.Nodes(k.Cluster), ports) {
-		warnings = append(warnings, fmt.Sprintf("service %s: %s", spec.Annotations.Name, w))
+	for _, w := range claimWarnings(objects.Nodes(c.k.Cluster), ports) {
+		warnings = append(warnings, fmt.Sprintf("service %s: %s", c.spec.Name, w))
 	}
 	return warnings
 }

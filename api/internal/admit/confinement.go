@@ -60,20 +60,20 @@ func lostConfinement(one taskopts.Options, enforced securityModules) error {
 }
 
 // checkLinuxNodes refuses the security options that a manager on FreeBSD would drop, if a task may run on a node
-// with Linux, where they would confine it. It must run before admitOptions.
-func (k *Checker) checkLinuxNodes(spec *swarm.ServiceSpec) error {
-	if platform.OS == "linux" || spec.TaskTemplate.ContainerSpec == nil {
+// with Linux, where they would confine it. It must run before admitOptions. A draft lacks the platforms of its image, which may exclude such nodes.
+func (c *Change) checkLinuxNodes() error {
+	if platform.OS == "linux" || c.request.purpose == Draft || c.spec.TaskTemplate.ContainerSpec == nil {
 		return nil
 	}
-	options, _ := taskopts.Of(spec.TaskTemplate.ContainerSpec.Labels) // admitOptions reports the error
+	options, _ := taskopts.Of(c.spec.TaskTemplate.ContainerSpec.Labels) // admitOptions reports the error
 	i := slices.IndexFunc(options.SecurityOpt, confinesOnLinux)
 	if i < 0 {
 		return nil
 	}
-	for _, n := range objects.Nodes(k.Cluster) {
-		if mayRunOnLinux(spec.TaskTemplate.Placement, n) {
+	for _, n := range objects.Nodes(c.k.Cluster) {
+		if mayRunOnLinux(c.spec.TaskTemplate.Placement, n) {
 			name, _ := executor.SecurityOption(options.SecurityOpt[i]) // its value may be a whole profile
-			return inStack(spec, under("security_opt", fault.NotSupported("%s would confine the task on node %s, which runs Linux, but a manager on FreeBSD cannot apply it. "+
+			return inStack(c.spec, under("security_opt", fault.NotSupported("%s would confine the task on node %s, which runs Linux, but a manager on FreeBSD cannot apply it. "+
 				"Deploy through a manager that runs Linux, add the constraint node.platform.os==freebsd, or remove the option", name, objects.HostName(n))))
 		}
 	}

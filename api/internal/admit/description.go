@@ -16,62 +16,61 @@ import (
 	"satld/swarmspec"
 )
 
-// NewDescription returns the description of an admitted spec in one line, or "" if an earlier deploy has shown the
-// same. current is the service to update, nil at creation.
-func (k *Checker) NewDescription(next *api.ServiceSpec, current *api.Service) string {
-	if current == nil {
-		return k.describe(next, traits.Seen{})
+// newDescription returns the description of the service in one line, or "" if an earlier deploy has shown the same.
+func (c *Change) newDescription() string {
+	if c.Current == nil {
+		return c.describe(c.Next, traits.Seen{})
 	}
-	next = k.identified(next, current)
+	next := c.identified()
 	var seen traits.Seen // only tasks find this, so no deploy has shown it
-	if !sameTasks(next, &current.Spec) {
-		seen = k.seenBefore(next, current)
+	if !sameTasks(next, &c.Current.Spec) {
+		seen = c.seenBefore()
 	}
-	if text := k.describe(next, seen); text != k.describe(&current.Spec, traits.Seen{}) {
+	if text := c.describe(next, seen); text != c.describe(&c.Current.Spec, traits.Seen{}) {
 		return text
 	}
 	return ""
 }
 
-// seenBefore returns what the tasks of a service have found that also holds for an identified spec.
-func (k *Checker) seenBefore(next *api.ServiceSpec, current *api.Service) (seen traits.Seen) {
-	if !renews(current, next) {
-		seen.Unnamed = k.unnamedOf(current)
+// seenBefore returns what the tasks of a service have found that also holds after its update.
+func (c *Change) seenBefore() (seen traits.Seen) {
+	if ofReplicas := c.unnamedOfEach(); len(ofReplicas) > 0 && !renews(c.Current, c.identified()) {
+		seen.Unnamed = ofReplicas[0]
 	}
-	k.Cluster.Store().View(func(tx store.ReadTx) {
-		seen.NoListener = condition.NoListener(traits.Current(storepeek.TasksOf(tx, current.ID))...)
+	c.k.Cluster.Store().View(func(tx store.ReadTx) {
+		seen.NoListener = condition.NoListener(traits.Current(storepeek.TasksOf(tx, c.Current.ID))...)
 	})
 	return seen
 }
 
-// traitsAfter describes a service with an identified spec, and with what its tasks have found.
-func (k *Checker) traitsAfter(next *api.ServiceSpec, current *api.Service) traits.Description {
-	return traits.Describe(traits.FromStore(next), k.seenBefore(next, current))
+// traitsAfter describes a service after its update, with what its tasks have found.
+func (c *Change) traitsAfter() traits.Description {
+	return traits.Describe(traits.FromStore(c.identified()), c.seenBefore())
 }
 
-func (k *Checker) describe(spec *api.ServiceSpec, seen traits.Seen) string {
-	return k.traitsOf(spec, k.withImageVolumes(spec, seen)).String()
+func (c *Change) describe(spec *api.ServiceSpec, seen traits.Seen) string {
+	return c.traitsOf(spec, c.withImageVolumes(spec, seen)).String()
 }
 
-func (k *Checker) withImageVolumes(spec *api.ServiceSpec, seen traits.Seen) traits.Seen {
-	image, _ := imageConfig(spec.Task.GetContainer().Image, k.Images)
+func (c *Change) withImageVolumes(spec *api.ServiceSpec, seen traits.Seen) traits.Seen {
+	image, _ := imageConfig(spec.Task.GetContainer().Image, c.k.Images)
 	seen.ImageVolumes = slices.Collect(maps.Keys(image.Volumes))
 	return seen
 }
 
-func (k *Checker) traitsOf(spec *api.ServiceSpec, seen traits.Seen) traits.Description {
-	seen.HostNetwork = slices.ContainsFunc(spec.Task.Networks, func(at *api.NetworkAttachmentConfig) bool { return k.isHostNetwork(at.Target) })
+func (c *Change) traitsOf(spec *api.ServiceSpec, seen traits.Seen) traits.Description {
+	seen.HostNetwork = slices.ContainsFunc(spec.Task.Networks, func(at *api.NetworkAttachmentConfig) bool { return c.k.isHostNetwork(at.Target) })
 	d := traits.DescribeStarted(traits.FromStore(spec), seen)
-	if d.NeedsDependent() && !k.hasDependent(spec.Annotations.Name) {
+	if d.NeedsDependent() && !c.request.hasDependent(spec.Annotations.Name) {
 		return d.WithoutDependent()
 	}
 	return d
 }
 
 // hasDependent reports whether a stored service, or one that is about to be stored, depends on the one with a name.
-func (k *Checker) hasDependent(name string) (has bool) {
-	k.Cluster.Store().View(func(tx store.ReadTx) { has = swarmspec.HasDependent(tx, name) })
-	return has || slices.ContainsFunc(k.planned, func(other swarm.ServiceSpec) bool {
+func (r *Request) hasDependent(name string) (has bool) {
+	r.k.Cluster.Store().View(func(tx store.ReadTx) { has = swarmspec.HasDependent(tx, name) })
+	return has || slices.ContainsFunc(r.stack.Services, func(other swarm.ServiceSpec) bool {
 		c := other.TaskTemplate.ContainerSpec
 		return c != nil && swarmspec.DependsOn(other.Labels, c.Labels, name)
 	})

@@ -5,20 +5,18 @@ package admit
 import (
 	"fmt"
 
-	"github.com/docker/docker/api/types/swarm"
-
 	"satld/internal/model/taskopts"
 	"satld/internal/util/escape"
 	"satld/jail"
 )
 
 // deviceWarnings warns about devices that this node lacks. Another node may have them, or they may be plugged in later.
-func (k *Checker) deviceWarnings(spec *swarm.ServiceSpec) (warnings []string) {
-	options, _ := taskopts.Of(spec.TaskTemplate.ContainerSpec.Labels) // admitOptions refuses invalid ones
+func (c *Change) deviceWarnings() (warnings []string) {
+	options, _ := taskopts.Of(c.spec.TaskTemplate.ContainerSpec.Labels) // admitOptions refuses invalid ones
 	for _, d := range options.Devices {
 		if !jail.HasDevice(d.PathOnHost) {
 			warnings = append(warnings, fmt.Sprintf("service %s: node %s does not have the device %s: its tasks start only on a node that has it",
-				spec.Name, k.NodeName, d.PathOnHost))
+				c.spec.Name, c.k.NodeName, d.PathOnHost))
 		}
 	}
 	return escape.Lines(warnings)

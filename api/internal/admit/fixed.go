@@ -38,42 +38,44 @@ type attachment struct {
 }
 
 // admitAddresses checks the fixed addresses of a service, and its internal networks and those of driver macvlan. It removes
-// what has no effect there, so it comes before all that reads the spec. planned are the networks that do not exist yet, by name.
-func (k *Checker) admitAddresses(spec *swarm.ServiceSpec, planned map[string]*api.Network) (warnings []string, err error) {
-	attachments := k.attachmentsOf(spec, planned)
+// what has no effect there, so it comes before all that reads the spec.
+func (c *Change) admitAddresses() error {
+	spec, r := c.spec, c.request
+	attachments := r.attachmentsOf(spec)
 	for _, at := range attachments {
-		warnings = append(warnings, dropUnusable(spec, at)...)
-		if err := k.checkFixed(spec, at); err != nil {
-			if !k.deployedWithoutAddress(spec) {
-				return nil, inStack(spec, under("networks", err))
+		c.warn(dropUnusable(spec, at))
+		if err := r.checkFixed(spec, at); err != nil {
+			if !c.deployedWithoutAddress() {
+				return inStack(spec, under("networks", err))
 			}
 			for _, option := range fixedaddr.Options {
-				warnings = append(warnings, dropOption(spec, at, option, err.Error())...)
+				c.warn(dropOption(spec, at, option, err.Error()))
 			}
 		}
 		if !at.settings.OnLAN() {
 			continue
 		}
 		if !at.settings.Range.IsValid() && at.DriverOpts[fixedaddr.OptionIPv4] == "" {
-			return nil, inStack(spec, under("networks", needsAddress(at.settings, "give the service an "+fixedaddr.OptionIPv4)))
+			return inStack(spec, under("networks", needsAddress(at.settings, "give the service an "+fixedaddr.OptionIPv4)))
 		}
-		warnings = append(warnings, notGated(spec.Name, at.settings))
-		warnings = append(warnings, dropPorts(spec, "clients reach all its ports at its own address in network "+at.settings.Name)...)
+		c.Warnings = append(c.Warnings, notGated(spec.Name, at.settings))
+		c.warn(dropPorts(spec, "clients reach all its ports at its own address in network "+at.settings.Name))
 	}
-	warnings = append(warnings, internalPorts(spec, attachments)...)
+	c.warn(internalPorts(spec, attachments))
 	if hold, fixed := traits.OfRequest(spec).Held(traits.FixedAddress); fixed && choosesStartFirst(spec) {
-		warnings = append(warnings, fmt.Sprintf("service %s: %s, so updates stop it first in spite of start-first", spec.Name, hold))
+		c.Warnings = append(c.Warnings, fmt.Sprintf("service %s: %s, so updates stop it first in spite of start-first", spec.Name, hold))
 	}
-	return escape.Lines(warnings), nil
+	c.Warnings = escape.Lines(c.Warnings)
+	return nil
 }
 
-func (k *Checker) attachmentsOf(spec *swarm.ServiceSpec, planned map[string]*api.Network) (all []attachment) {
+func (r *Request) attachmentsOf(spec *swarm.ServiceSpec) (all []attachment) {
 	networks := taskNetworks(spec)
 	for i, config := range networks {
-		stored := planned[config.Target]
-		if found, err := k.Networks.Find(config.Target, ""); err == nil { // resolveNetworks reports one that is missing
+		stored := r.networks[config.Target]
+		if found, err := r.k.Networks.Find(config.Target, ""); err == nil { // resolveNetworks reports one that is missing
 			stored = &api.Network{ID: found.ID, Spec: api.NetworkSpec{Annotations: api.Annotations{Name: found.Name}, Internal: found.Internal}}
-			stored = cmp.Or(objects.Network(k.Cluster, found.ID), stored)
+			stored = cmp.Or(objects.Network(r.k.Cluster, found.ID), stored)
 		}
 		if stored != nil {
 			settings, _ := swarmspec.BridgeOf(stored) // checked at its creation
@@ -148,15 +150,13 @@ func keepProbePort(spec *swarm.ServiceSpec, port uint16) {
 
 // deployedWithoutAddress reports whether a service runs although its file has a fixed address, as under the releases
 // that ignored those. It must still accept updates.
-func (k *Checker) deployedWithoutAddress(spec *swarm.ServiceSpec) bool {
+func (c *Change) deployedWithoutAddress() bool {
 	isAddress := func(key string) bool { return strings.HasSuffix(key, fixedaddr.OptionIPv4) }
-	return slices.ContainsFunc(objects.Services(k.Cluster), func(s *api.Service) bool {
-		return s.Spec.Annotations.Name == spec.Name && slices.ContainsFunc(taskopts.Ignored(s.Spec.Annotations.Labels), isAddress)
-	})
+	return c.Current != nil && slices.ContainsFunc(taskopts.Ignored(c.Current.Spec.Annotations.Labels), isAddress)
 }
 
 // checkFixed returns an error if a service cannot have the addresses that it asks for in a network.
-func (k *Checker) checkFixed(spec *swarm.ServiceSpec, at attachment) error {
+func (r *Request) checkFixed(spec *swarm.ServiceSpec, at attachment) error {
 	wanted, err := fixedaddr.Parse(at.DriverOpts)
 	if err != nil {
 		return fault.Invalid("%v", err)
@@ -167,7 +167,7 @@ func (k *Checker) checkFixed(spec *swarm.ServiceSpec, at attachment) error {
 	if err := cmp.Or(checkInSubnet(at, wanted), checkOneTask(spec, wanted)); err != nil {
 		return err
 	}
-	return k.checkUnused(spec, at, wanted)
+	return r.checkUnused(spec, at, wanted)
 }
 
 // checkOneTask refuses a service that would have an address twice.
@@ -209,9 +209,9 @@ func isHostAddr(n network.Network, addr netip.Addr) bool {
 }
 
 // checkUnused refuses an address that another service asks for, or that something else has.
-func (k *Checker) checkUnused(spec *swarm.ServiceSpec, at attachment, wanted fixedaddr.Addresses) (err error) {
+func (r *Request) checkUnused(spec *swarm.ServiceSpec, at attachment, wanted fixedaddr.Addresses) (err error) {
 	picksAny := make(map[string]bool) // by the name of a service
-	for name, other := range k.fixedOfOthers(spec, at) {
+	for name, other := range r.fixedOfOthers(spec, at) {
 		if shared := wanted.Shared(other); shared != "" {
 			return fault.Conflict("address %s in network %s belongs to service %s: remove it there first", shared, at.settings.Name, name)
 		}
@@ -223,7 +223,7 @@ func (k *Checker) checkUnused(spec *swarm.ServiceSpec, at attachment, wanted fix
 	// A service with another fixed address, or one that was removed, gives this one up with its task.
 	keeps := func(name string) bool { return picksAny[name] }
 	var user string
-	k.Cluster.Store().View(func(tx store.ReadTx) { user, err = allocator.AddressUser(tx, at.stored, wanted.IPv4, keeps) })
+	r.k.Cluster.Store().View(func(tx store.ReadTx) { user, err = allocator.AddressUser(tx, at.stored, wanted.IPv4, keeps) })
 	if user != "" {
 		return fault.Conflict("address %s in network %s is in use by %s: choose another, or create the network again with that address in its "+
 			"aux_addresses, as `satl compose down` and `up` do", wanted.IPv4, at.settings.Name, user)
@@ -233,20 +233,20 @@ func (k *Checker) checkUnused(spec *swarm.ServiceSpec, at attachment, wanted fix
 
 // fixedOfOthers yields the names of the other services in a network, with what they ask for there. A service counts both as it
 // is stored and as it is planned: two that exchanged their addresses would wait for each other.
-func (k *Checker) fixedOfOthers(spec *swarm.ServiceSpec, at attachment) iter.Seq2[string, fixedaddr.Addresses] {
+func (r *Request) fixedOfOthers(spec *swarm.ServiceSpec, at attachment) iter.Seq2[string, fixedaddr.Addresses] {
 	return func(yield func(string, fixedaddr.Addresses) bool) {
 		goesOn := func(service, target string, options map[string]string) bool {
 			inNetwork := target == at.stored.ID || target == at.settings.Name
 			return service == spec.Name || !inNetwork || yield(service, fixedaddr.Of(options))
 		}
-		for _, s := range objects.Services(k.Cluster) {
+		for _, s := range objects.Services(r.k.Cluster) {
 			for _, c := range s.Spec.Task.Networks {
 				if !goesOn(s.Spec.Annotations.Name, c.Target, c.DriverAttachmentOpts) {
 					return
 				}
 			}
 		}
-		for _, planned := range k.planned {
+		for _, planned := range r.stack.Services {
 			for _, c := range planned.TaskTemplate.Networks {
 				if !goesOn(planned.Name, c.Target, c.DriverOpts) {
 					return

@@ -17,31 +17,47 @@ import (
 	"satld/internal/util/escape"
 )
 
-// GapWarning names the preset if replacing the only task of a service would stop it before its successor starts, and the
-// preset would not. Otherwise it returns "". declared is what the client has sent for next. current is nil at creation.
-func (k *Checker) GapWarning(declared *swarm.ServiceSpec, next *api.ServiceSpec, current *api.Service) string {
-	choseOrder := cmp.Or(declared.UpdateConfig, &swarm.UpdateConfig{}).Order != ""
-	chosePreset := cmp.Or(next.Annotations.Labels[policy.Label], k.clusterLabels()[policy.Label]) != "" // or none
-	if r := next.GetReplicated(); current == nil || choseOrder || chosePreset || r != nil && r.Replicas != 1 {
+// gapWarnings warns if an update replaces the only task of a service, and stops it first.
+func (c *Change) gapWarnings() []string {
+	warning := c.guessedGapWarning()
+	if c.request.isDeploy {
+		warning = cmp.Or(c.gapWarning(), warning)
+	}
+	if warning == "" {
+		return nil
+	}
+	if preview, err := c.Preview(); err != nil || !preview.Restarts { // the write reports the error
+		return nil
+	}
+	return []string{warning}
+}
+
+// gapWarning names the preset if replacing the only task of a service would stop it before its successor starts, and the
+// preset would not. Otherwise it returns "".
+func (c *Change) gapWarning() string {
+	next := c.Next
+	choseOrder := cmp.Or(c.spec.UpdateConfig, &swarm.UpdateConfig{}).Order != ""
+	chosePreset := cmp.Or(next.Annotations.Labels[policy.Label], c.k.clusterLabels()[policy.Label]) != "" // or none
+	if r := next.GetReplicated(); choseOrder || chosePreset || r != nil && r.Replicas != 1 {
 		return ""
 	}
-	d := k.traitsOf(next, k.seenBefore(k.identified(next, current), current))
-	if d.Order != traits.StopFirst || d.Overlap != traits.Freely || d.Lifetime.IsJob() || k.runningTasks(current) != 1 {
+	d := c.traitsOf(next, c.seenBefore())
+	if d.Order != traits.StopFirst || d.Overlap != traits.Freely || d.Lifetime.IsJob() || c.runningTasks() != 1 {
 		return ""
 	}
 	return gapText(next) + ". To avoid that, choose the preset" + howFor(next, remedy.Preset.To(policy.Production))
 }
 
-// GuessedGapWarning names the setting that avoids the gap, if satld stops the only task of a service first on a
+// guessedGapWarning names the setting that avoids the gap, if satld stops the only task of a service first on a
 // guess: that it has no clients, or that its unnamed volumes have data. Otherwise it returns "".
-func (k *Checker) GuessedGapWarning(next *api.ServiceSpec, current *api.Service) string {
-	if current == nil || !policy.Of(next.Annotations.Labels).Derived.Has(policy.UpdateOrder) {
+func (c *Change) guessedGapWarning() string {
+	next := c.Next
+	if !policy.Of(next.Annotations.Labels).Derived.Has(policy.UpdateOrder) {
 		return ""
 	}
-	identified := k.identified(next, current)
-	seen := k.seenBefore(identified, current)
-	d := k.traitsOf(next, seen)
-	if !d.Single || d.Lifetime.IsJob() || seen.NoListener || k.runningTasks(current) != 1 {
+	seen := c.seenBefore()
+	d := c.traitsOf(next, seen)
+	if !d.Single || d.Lifetime.IsJob() || seen.NoListener || c.runningTasks() != 1 {
 		return ""
 	}
 	if d.NoClients == traits.NoDependent {
@@ -49,7 +65,7 @@ func (k *Checker) GuessedGapWarning(next *api.ServiceSpec, current *api.Service)
 			"If two copies may run at once, set start-first" + howFor(next, startFirst)
 	}
 	if hold, held := d.Held(traits.WritesUnnamed); held && len(seen.Unnamed) > 0 {
-		return escape.Line(gapText(next) + ". It may keep data in " + hold.Name + ". " + noDataAdvice(identified))
+		return escape.Line(gapText(next) + ". It may keep data in " + hold.Name + ". " + noDataAdvice(c.identified()))
 	}
 	return ""
 }
@@ -62,9 +78,9 @@ func howFor(spec *api.ServiceSpec, change remedy.Change) string {
 	return remedy.For(spec.Annotations.Name, spec.Annotations.Labels).How(change)
 }
 
-func (k *Checker) runningTasks(s *api.Service) (n int) {
-	k.Cluster.Store().View(func(tx store.ReadTx) {
-		for t := range storepeek.EachTaskOf(tx, s.ID) {
+func (c *Change) runningTasks() (n int) {
+	c.k.Cluster.Store().View(func(tx store.ReadTx) {
+		for t := range storepeek.EachTaskOf(tx, c.Current.ID) {
 			if t.Status.State == api.TaskStateRunning && t.DesiredState == api.TaskStateRunning {
 				n++
 			}

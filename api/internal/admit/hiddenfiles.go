@@ -18,25 +18,22 @@ import (
 	"satld/internal/util/escape"
 )
 
-// HiddenFileWarnings names the volumes in a service's working directory that hide files which its new image adds or changes.
-// Only an empty volume is filled from the image. Without both images on this node there is no warning. current is nil at creation.
-func (k *Checker) HiddenFileWarnings(next *api.ServiceSpec, current *api.Service) (warnings []string) {
-	if current == nil {
+// hiddenFileWarnings names the volumes in a service's working directory that hide files which its new image adds or changes.
+// Only an empty volume is filled from the image. Without both images on this node there is no warning.
+func (c *Change) hiddenFileWarnings() (warnings []string) {
+	after, before := c.Next.Task.GetContainer(), c.Current.Spec.Task.GetContainer()
+	if after.Image == before.Image {
 		return nil
 	}
-	c, before := next.Task.GetContainer(), current.Spec.Task.GetContainer()
-	if c.Image == before.Image {
-		return nil
-	}
-	config, _ := imageConfig(c.Image, k.Images)
-	workDir := path.Join("/", cmp.Or(c.Dir, config.WorkingDir))
-	newFiles, newErr := k.Images.Layers(c.Image)
-	oldFiles, oldErr := k.Images.Layers(before.Image)
+	config, _ := imageConfig(after.Image, c.k.Images)
+	workDir := path.Join("/", cmp.Or(after.Dir, config.WorkingDir))
+	newFiles, newErr := c.k.Images.Layers(after.Image)
+	oldFiles, oldErr := c.k.Images.Layers(before.Image)
 	if newErr != nil || oldErr != nil {
 		return nil
 	}
-	warnings = k.hiddenByUnnamed(next, current, newFiles, oldFiles)
-	for _, m := range c.Mounts {
+	warnings = c.hiddenByUnnamed(newFiles, oldFiles)
+	for _, m := range after.Mounts {
 		target := path.Clean(m.Target)
 		hasCode := workDir != "/" && (mounttable.IsBelow(workDir, target) || mounttable.IsBelow(target, workDir))
 		wasMounted := slices.ContainsFunc(before.Mounts, func(old api.Mount) bool { return old.Source == m.Source })
@@ -45,30 +42,30 @@ func (k *Checker) HiddenFileWarnings(next *api.ServiceSpec, current *api.Service
 		}
 		file, err := newFiles.FirstNew(oldFiles, target)
 		if err != nil {
-			warnings = append(warnings, fmt.Sprintf("WARNING: service %s: cannot check whether volume %s hides new files of its image: %v", next.Annotations.Name, m.Source, err))
+			warnings = append(warnings, fmt.Sprintf("WARNING: service %s: cannot check whether volume %s hides new files of its image: %v", c.spec.Name, m.Source, err))
 		} else if file != "" {
-			warnings = append(warnings, hiddenFileWarning(next, m, file))
+			warnings = append(warnings, hiddenFileWarning(c.Next, m, file))
 		}
 	}
 	return escape.Lines(warnings)
 }
 
-// hiddenByUnnamed is HiddenFileWarnings for the unnamed volumes of a Compose service. Only their nodes know whether they have
+// hiddenByUnnamed is hiddenFileWarnings for the unnamed volumes of a Compose service. Only their nodes know whether they have
 // been written to. Outside a project, these refuse the update instead.
-func (k *Checker) hiddenByUnnamed(next *api.ServiceSpec, current *api.Service, newFiles, oldFiles fstree.Stack) (warnings []string) {
-	if !facts.OfCompose(next.Annotations.Labels) {
+func (c *Change) hiddenByUnnamed(newFiles, oldFiles fstree.Stack) (warnings []string) {
+	if !facts.OfCompose(c.Next.Annotations.Labels) {
 		return nil
 	}
-	for _, data := range k.traitsAfter(k.identified(next, current), current).Data {
+	for _, data := range c.traitsAfter().Data {
 		if data.Kind != traits.Unnamed {
 			continue
 		}
 		file, err := newFiles.FirstNew(oldFiles, data.Mount.Target)
 		if err != nil {
-			warnings = append(warnings, fmt.Sprintf("WARNING: service %s: cannot check whether %s hides new files of its image: %v", next.Annotations.Name, data, err))
+			warnings = append(warnings, fmt.Sprintf("WARNING: service %s: cannot check whether %s hides new files of its image: %v", c.spec.Name, data, err))
 		} else if file != "" {
 			warnings = append(warnings, fmt.Sprintf("WARNING: if service %s has written to %s, it does not get the new %s of its image. "+
-				"To start with the image's files and without the written ones, deploy with --renew-anon-volumes", next.Annotations.Name, data, file))
+				"To start with the image's files and without the written ones, deploy with --renew-anon-volumes", c.spec.Name, data, file))
 		}
 	}
 	return warnings

@@ -94,7 +94,7 @@ func TestConfinementOnTheLinuxNodesOfAFreeBSDManager(t *testing.T) {
 		}
 		spec := specOf(t, inContainer(fmt.Sprintf(`"Labels":{"satl.options":%q}`, fmt.Sprintf(`{"security_opt":[%q]}`, c.option))))
 		platform.OS, spec.TaskTemplate.Placement = c.manager, c.placement
-		_, _, err := (&Checker{Cluster: storedServices{s}}).Preview(spec, nil)
+		_, err := (&Checker{Cluster: storedServices{s}}).Service(t.Context(), *spec, nil, Part)
 		if (err != nil) != c.refused || c.refused && !strings.Contains(err.Error(), "on node w1, which runs Linux") {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -43,7 +43,8 @@ func (k *Checker) Settings(spec *swarm.ServiceSpec, probe healthcheck.Policy, se
 	}
 	d := traits.Describe(traits.FromRequest(spec), traits.Seen{})
 	if service != nil {
-		d = k.traitsOf(&service.Spec, k.seenBefore(&service.Spec, service))
+		none := &Change{Current: service, Next: &service.Spec, k: k, request: &Request{k: k}}
+		d = none.traitsOf(none.Next, none.seenBefore())
 	}
 	o.addRollouts(d)
 	o.addLabel("restart-max-delay", restart.LabelMaxDelay, "none", policy.MaxDelay, nil)

@@ -28,13 +28,13 @@ func admitPortAddresses(spec *swarm.ServiceSpec) error {
 
 // checkPortNodes refuses ports with addresses while a node would ignore these. Such a node gets no
 // session, but it still follows the directory, so that its ports keep working.
-func (k *Checker) checkPortNodes(spec *swarm.ServiceSpec) error {
-	if spec.Labels[portaddr.Label] == "" {
+func (c *Change) checkPortNodes() error {
+	if c.spec.Labels[portaddr.Label] == "" {
 		return nil
 	}
-	for _, n := range objects.Nodes(k.Cluster) {
+	for _, n := range objects.Nodes(c.k.Cluster) {
 		if swarmspec.EngineLabel(n, swarmspec.AddrLabel) != "" && swarmspec.EngineLabel(n, portaddr.EngineLabel) == "" {
-			return inStack(spec, under("ports", fault.Conflict(
+			return inStack(c.spec, under("ports", fault.Conflict(
 				"cannot publish a port on one address: node %s runs a release of satld that would publish it on all: upgrade or remove the node", swarmspec.NodeName(n))))
 		}
 	}
@@ -43,18 +43,18 @@ func (k *Checker) checkPortNodes(spec *swarm.ServiceSpec) error {
 
 // addressWarnings warns about addresses of ports that no node is known to have. They are not refused, because
 // an alias can be added later.
-func (k *Checker) addressWarnings(spec *api.ServiceSpec) (warnings []string) {
-	if spec.Endpoint == nil {
+func (c *Change) addressWarnings() (warnings []string) {
+	if c.Next.Endpoint == nil {
 		return nil
 	}
-	for _, a := range portaddr.Singles(spec.Endpoint.Ports...) {
+	for _, a := range portaddr.Singles(c.Next.Endpoint.Ports...) {
 		// This node is asked directly, because its last report may be older than the alias.
 		if !errors.Is(executor.CheckHostPort("udp", a.String(), 0), syscall.EADDRNOTAVAIL) {
 			continue
 		}
-		if !slices.ContainsFunc(objects.Nodes(k.Cluster), func(n *api.Node) bool { return portaddr.NodeHas(n, a) }) {
+		if !slices.ContainsFunc(objects.Nodes(c.k.Cluster), func(n *api.Node) bool { return portaddr.NodeHas(n, a) }) {
 			warnings = append(warnings, fmt.Sprintf("service %s: no node has reported the address %s, and its ports answer only on a node that has it: add it with %s",
-				spec.Annotations.Name, a, portaddr.AliasAdvice(a)))
+				c.spec.Name, a, portaddr.AliasAdvice(a)))
 		}
 	}
 	return warnings

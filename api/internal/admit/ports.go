@@ -180,13 +180,13 @@ func (u portUsers) find(p redirect.Port) string {
 }
 
 // encryptionWarnings warns if a service in an encrypted network gets connections through an ingress network that is not.
-func (k *Checker) encryptionWarnings(spec *api.ServiceSpec) (warnings []string) {
-	if spec.Endpoint == nil || !slices.ContainsFunc(spec.Endpoint.Ports, func(p *api.PortConfig) bool { return p.PublishMode == api.PublishModeIngress }) {
+func (c *Change) encryptionWarnings() []string {
+	if c.Next.Endpoint == nil || !slices.ContainsFunc(c.Next.Endpoint.Ports, func(p *api.PortConfig) bool { return p.PublishMode == api.PublishModeIngress }) {
 		return nil
 	}
 	var plainIngress, encrypted bool
-	for _, n := range objects.Networks(k.Cluster) {
-		attached := slices.ContainsFunc(spec.Task.Networks, func(a *api.NetworkAttachmentConfig) bool { return a.Target == n.ID })
+	for _, n := range objects.Networks(c.k.Cluster) {
+		attached := slices.ContainsFunc(c.Next.Task.Networks, func(a *api.NetworkAttachmentConfig) bool { return a.Target == n.ID })
 		encrypted = encrypted || attached && swarmspec.IsEncrypted(n)
 		plainIngress = plainIngress || n.Spec.Ingress && !swarmspec.IsEncrypted(n)
 	}

@@ -4,7 +4,6 @@ package admit
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/docker/docker/api/types/swarm"
@@ -41,7 +40,6 @@ func (k *Checker) dependents(planned ...swarm.ServiceSpec) dependents {
 		}
 		all[strings.ToLower(d.name)] = d
 	}
-	planned = slices.Concat(k.planned, planned)
 	for i := range planned {
 		all[strings.ToLower(planned[i].Name)] = dependentOf(&planned[i])
 	}

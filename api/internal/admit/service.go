@@ -4,13 +4,10 @@ package admit
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/containerd/errdefs"
 	dockernet "github.com/docker/docker/api/types/network"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/daemon/cluster/convert"
@@ -19,114 +16,12 @@ import (
 
 	"satld/cluster/networkops"
 	"satld/healthcheck"
-	"satld/internal/model/depends"
 	"satld/internal/model/guess"
 	"satld/internal/model/portaddr"
 	"satld/internal/util/escape"
 	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
-
-// Service checks a spec, fills in defaults, resolves its networks, and converts it for
-// the store. current is the service to update, nil at creation.
-func (k *Checker) Service(ctx context.Context, spec *swarm.ServiceSpec, current *api.Service) (*api.ServiceSpec, Result, error) {
-	ofAddresses, err := k.admitAddresses(spec, nil)
-	if err != nil {
-		return nil, Result{}, err
-	}
-	if err := k.checkLinuxNodes(spec); err != nil {
-		return nil, Result{}, err
-	}
-	overruled := k.ApplyPreset(spec, current)
-	admitted, err := Spec(spec, k.Images)
-	if err != nil {
-		return nil, Result{}, err
-	}
-	admitted.Warnings = slices.Concat(admitted.Warnings, overruled, ofAddresses)
-	if spec.Labels[depends.LabelAfter] != "" {
-		if err := admitStartOrder(spec, k.serviceLabelsByName()); err != nil {
-			return nil, Result{}, inStack(spec, err)
-		}
-	}
-	if len(dependentOf(spec).required) > 0 {
-		warnings, err := k.dependents(*spec).admit(spec)
-		if err != nil {
-			return nil, Result{}, err
-		}
-		admitted.Warnings = append(admitted.Warnings, warnings...)
-	}
-	if err := cmp.Or(k.checkPortNodes(spec), k.checkReplicaID(spec)); err != nil {
-		return nil, Result{}, err
-	}
-	admitted.Warnings = append(admitted.Warnings, k.deviceWarnings(spec)...)
-	admitted.Warnings = append(admitted.Warnings, k.probeProgramWarnings(spec, admitted.Probe)...)
-	onHost, err := k.resolveNetworks(ctx, spec)
-	if err != nil {
-		return nil, Result{}, err
-	}
-	grpcSpec, err := storedSpec(spec)
-	if err != nil {
-		return nil, Result{}, err
-	}
-	k.releaseUnnamed(grpcSpec, current)
-	ofDatabase, err := checkDatabase(current, grpcSpec)
-	if err != nil {
-		return nil, Result{}, inStack(spec, err)
-	}
-	admitted.Warnings = append(admitted.Warnings, ofDatabase...)
-	if onHost && admitted.Published != "" {
-		admitted.Warnings = append(admitted.Warnings, fmt.Sprintf("service %s: published ports are discarded when using host network mode", spec.Name))
-	} else {
-		admitted.Warnings = append(admitted.Warnings, k.portWarnings(grpcSpec, current)...)
-		admitted.Warnings = append(admitted.Warnings, escape.Lines(k.serviceClaimWarnings(grpcSpec))...)
-	}
-	admitted.Warnings = append(admitted.Warnings, k.addressWarnings(grpcSpec)...)
-	admitted.Warnings = append(admitted.Warnings, singleReplicaWarnings(spec, admitted.Probe.Settings.Profile)...)
-	admitted.Warnings = append(admitted.Warnings, canaryWarnings(spec, onHost)...)
-	admitted.Warnings = append(admitted.Warnings, k.encryptionWarnings(grpcSpec)...)
-	admitted.Warnings = append(admitted.Warnings, escape.Lines(hostAccessWarnings(current, grpcSpec))...)
-	admitted.Warnings = append(admitted.Warnings, majorityWarnings(current, grpcSpec)...)
-	return grpcSpec, admitted, nil
-}
-
-// Preview returns a spec as Service would convert it, and changes nothing. Networks that do not exist yet keep their names.
-func (k *Checker) Preview(spec *swarm.ServiceSpec, current *api.Service) (next *api.ServiceSpec, warnings []string, err error) {
-	ofAddresses, err := k.admitAddresses(spec, nil)
-	if err != nil {
-		return nil, nil, err
-	}
-	if err := k.checkLinuxNodes(spec); err != nil {
-		return nil, nil, err
-	}
-	k.ApplyPreset(spec, current)
-	admitted, err := Spec(spec, k.Images)
-	if err != nil {
-		return nil, nil, err
-	}
-	admitted.Warnings = append(admitted.Warnings, ofAddresses...)
-	attachments := taskNetworks(spec)
-	for i, at := range attachments {
-		if n, err := k.Networks.Find(at.Target, ""); err == nil {
-			attachments[i].Target = n.ID
-		} else if !errdefs.IsNotFound(err) {
-			return nil, nil, err
-		}
-	}
-	if next, err = storedSpec(spec); err != nil {
-		return nil, nil, err
-	}
-	k.releaseUnnamed(next, current)
-	ofDatabase, err := checkDatabase(current, next)
-	if err != nil {
-		return nil, nil, inStack(spec, err)
-	}
-	admitted.Warnings = append(admitted.Warnings, ofDatabase...)
-	admitted.Warnings = append(admitted.Warnings, k.deviceWarnings(spec)...)
-	admitted.Warnings = append(admitted.Warnings, k.probeProgramWarnings(spec, admitted.Probe)...)
-	admitted.Warnings = append(admitted.Warnings, k.addressWarnings(next)...)
-	admitted.Warnings = append(admitted.Warnings, majorityWarnings(current, next)...)
-	return next, append(admitted.Warnings, escape.Lines(hostAccessWarnings(current, next))...), nil
-}
 
 // taskNetworks moves the networks of a spec into its template, and returns them.
 func taskNetworks(spec *swarm.ServiceSpec) []swarm.NetworkAttachmentConfig {
@@ -274,36 +169,6 @@ func admitRestart(spec *swarm.ServiceSpec) error {
 		return fault.Invalid("invalid RestartPolicy: Window cannot be negative")
 	}
 	return nil
-}
-
-// resolveNetworks replaces network names in a spec by IDs. A service can refer only
-// to networks in the store, so the first service that uses a predefined network adds
-// an object for it. onHost reports whether the tasks are in the host network.
-func (k *Checker) resolveNetworks(ctx context.Context, spec *swarm.ServiceSpec) (onHost bool, err error) {
-	t := &spec.TaskTemplate
-	seen := make(map[string]bool)
-	for i := range taskNetworks(spec) {
-		attachment := &t.Networks[i]
-		n, err := k.Networks.Find(attachment.Target, "")
-		if err != nil {
-			return false, err
-		}
-		if seen[n.ID] {
-			return false, fault.Invalid("network %s is listed twice", n.Name)
-		}
-		if err := admitAttachment(spec, n); err != nil {
-			return false, inStack(spec, under("networks", err))
-		}
-		onHost = onHost || n.IsHost()
-		seen[n.ID] = true
-		attachment.Target = n.ID
-		if n.Predefined {
-			if err := k.Networks.EnsureStored(ctx, n); err != nil {
-				return false, err
-			}
-		}
-	}
-	return onHost, nil
 }
 
 // admitAttachment returns an error if a service cannot be in a network.

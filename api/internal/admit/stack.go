@@ -4,6 +4,7 @@ package admit
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -20,6 +21,8 @@ import (
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/remedy"
+	"satld/internal/model/replica"
+	"satld/internal/model/stacks"
 	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
@@ -55,91 +58,120 @@ func inStack(spec *swarm.ServiceSpec, err error) error {
 	return fmt.Errorf("%s: %w", place, err)
 }
 
-// Together returns a checker for services that are stored at once, and so can refer to each other.
-func (k *Checker) Together(specs []swarm.ServiceSpec) *Checker {
-	together := *k
-	together.planned = specs
-	return &together
+// Request has services that are stored at once, and so can refer to each other.
+type Request struct {
+	Changes []*Change // in the order of the services
+
+	k        *Checker
+	purpose  Purpose
+	stack    satl.Stack
+	isDeploy bool                    // else it is about one service
+	networks map[string]*api.Network // those that the deploy creates first, by name
 }
 
-// Stack returns an error if the networks and services of a stack could not all be created.
-// It stores nothing.
-func (k *Checker) Stack(stack satl.Stack) error {
-	planned := make(map[string]*api.Network)
-	for _, n := range stack.Networks {
-		planned[n.Name] = nil
-		if _, err := k.Networks.Find(n.Name, ""); err == nil {
-			continue // `stack deploy` uses it as it is
+// Stack admits the networks and services of a deploy. Each spec updates the service of its name, or creates it.
+func (k *Checker) Stack(ctx context.Context, stack satl.Stack, purpose Purpose) (*Request, error) {
+	r := &Request{k: k, purpose: purpose, stack: stack, isDeploy: true}
+	if err := r.planNetworks(); err != nil {
+		return nil, err
+	}
+	for i := range stack.Services {
+		spec := &stack.Services[i]
+		c := &Change{Current: r.stored(spec.Name), k: k, request: r, spec: spec}
+		err := c.admit(ctx)
+		if err != nil && purpose == Draft {
+			return nil, err // the client names the line of the file instead
 		}
-		stored, _, err := k.Network(&n)
+		if err != nil {
+			return nil, fmt.Errorf("service %s: %w", spec.Name, err)
+		}
+		r.Changes = append(r.Changes, c)
+	}
+	if purpose == Draft {
+		return r, r.checkAsLeader()
+	}
+	return r, nil
+}
+
+// Effects returns what a deploy means for the data and the updates of its services. It compares with the stored ones.
+func (r *Request) Effects() satl.StackWarnings {
+	out := satl.StackWarnings{Warnings: []string{}, Descriptions: map[string]string{}}
+	for _, name := range r.stack.Remove {
+		if old := r.stored(name); old != nil {
+			removal := Change{Current: old, Next: r.renamed(old), k: r.k, request: r}
+			out.Warnings = append(out.Warnings, removal.unnamedWarnings()...)
+		}
+	}
+	for _, c := range r.Changes {
+		out.Warnings = append(out.Warnings, c.Effects()...)
+		if text := c.newDescription(); text != "" {
+			out.Descriptions[c.spec.Name] = text
+		}
+	}
+	return out
+}
+
+// stored returns the service with a name, or nil.
+func (r *Request) stored(name string) *api.Service {
+	return cmp.Or(objects.ServicesNamed(r.k.Cluster, name)...)
+}
+
+// renamed returns the spec in which a removed service continues under another name, or nil.
+func (r *Request) renamed(removed *api.Service) *api.ServiceSpec {
+	if replica.In(removed.Spec.Annotations.Labels) == "" {
+		return nil // a derived ID ends with its service
+	}
+	for _, c := range r.Changes {
+		if c.Current == nil && stacks.Renames(c.Next, &removed.Spec) {
+			return c.Next
+		}
+	}
+	return nil
+}
+
+// planNetworks admits the declared networks that do not exist yet.
+func (r *Request) planNetworks() error {
+	r.networks = make(map[string]*api.Network)
+	for _, n := range r.stack.Networks {
+		if _, err := r.k.Networks.Find(n.Name, ""); err == nil {
+			continue // the deploy uses it as it is
+		}
+		stored, _, err := r.k.Network(&n)
 		if err != nil {
 			return fmt.Errorf("networks.%s: %w", strings.TrimPrefix(n.Name, n.Labels[dockerlabel.Stack]+"_"), err)
 		}
-		planned[n.Name] = stored
+		r.networks[n.Name] = stored
 	}
-	together := k.Together(stack.Services)
-	ports, others := k.publishedByOthers(stack), together.serviceLabelsByName()
-	dependents := k.dependents(stack.Services...)
-	var specs []*api.ServiceSpec
-	for i := range stack.Services {
-		spec := &stack.Services[i]
-		if _, err := together.admitAddresses(spec, planned); err != nil {
-			return err
-		}
-		k.ApplyPreset(spec, nil)
-		if _, err := Spec(spec, k.Images); err != nil {
-			return err
-		}
-		if err := k.checkPortNodes(spec); err != nil {
-			return err
-		}
-		if err := admitStartOrder(spec, others); err != nil {
-			return inStack(spec, err)
-		}
-		if _, err := dependents.admit(spec); err != nil {
-			return err
-		}
-		converted, err := storedSpec(spec)
-		if err != nil {
-			return inStack(spec, err)
-		}
-		specs = append(specs, converted)
-		for _, n := range spec.TaskTemplate.Networks {
-			if _, declared := planned[n.Target]; declared {
-				continue
-			}
-			found, err := k.Networks.Find(n.Target, "")
-			if err == nil {
-				err = admitAttachment(spec, found)
-			}
-			if err != nil {
-				return inStack(spec, under("networks", err))
-			}
-		}
-		if err := claimPorts(ports, converted, stack.Services, spec); err != nil {
-			return inStack(spec, under("ports", err))
-		}
-	}
-	return objects.CheckLimits(k.Cluster, specs)
+	return nil
 }
 
-// publishedByOthers returns the ports of the services in the cluster with their names, without those
-// that the stack replaces or removes.
-func (k *Checker) publishedByOthers(stack satl.Stack) portaddr.Claims[string] {
+// checkAsLeader refuses ports that are taken and services that exceed a limit, as the leader does at the write.
+func (r *Request) checkAsLeader() error {
 	ports := portaddr.Claims[string]{}
-	for _, s := range objects.Services(k.Cluster) {
+	for _, s := range objects.Services(r.k.Cluster) {
 		name := s.Spec.Annotations.Name
-		if slices.Contains(stack.Remove, name) || slices.ContainsFunc(stack.Services, func(r swarm.ServiceSpec) bool { return r.Name == name }) {
-			continue
-		}
 		switch {
+		case slices.Contains(r.stack.Remove, name), slices.ContainsFunc(r.Changes, func(c *Change) bool { return c.spec.Name == name }):
 		case s.Endpoint != nil: // with the ports that the cluster picked
 			ports.Add(name, s.Endpoint.Ports...)
 		case s.Spec.Endpoint != nil:
 			ports.Add(name, s.Spec.Endpoint.Ports...)
 		}
 	}
-	return ports
+	for _, c := range r.Changes {
+		if err := claimPorts(ports, c.Next, r.stack.Services, c.spec); err != nil {
+			return inStack(c.spec, under("ports", err))
+		}
+	}
+	return objects.CheckLimits(r.k.Cluster, r.Specs())
+}
+
+// Specs returns the admitted specs.
+func (r *Request) Specs() (specs []*api.ServiceSpec) {
+	for _, c := range r.Changes {
+		specs = append(specs, c.Next)
+	}
+	return specs
 }
 
 // claimPorts adds the ports of a service, and returns an error if the leader would refuse one of them.
@@ -195,25 +227,27 @@ func republish(spec *swarm.ServiceSpec, p *api.PortConfig, number uint32) string
 }
 
 // admitStartOrder refuses a service that would wait for itself, directly or through others.
-// others has the labels of the services that exist or are about to, by name.
-func admitStartOrder(spec *swarm.ServiceSpec, others map[string]map[string]string) error {
-	labelsOf := func(name string) (map[string]string, bool) {
-		if name == spec.Name {
-			return spec.Labels, true
-		}
-		labels, ok := others[name]
-		return labels, ok
+func (c *Change) admitStartOrder() error {
+	spec := c.spec
+	if spec.Labels[depends.LabelAfter] == "" {
+		return nil
 	}
-	exists := func(name string) bool { _, ok := labelsOf(name); return ok }
+	labels := make(map[string]map[string]string) // by the name of a service
+	for _, s := range objects.Services(c.k.Cluster) {
+		labels[s.Spec.Annotations.Name] = s.Spec.Annotations.Labels
+	}
+	for _, planned := range c.request.stack.Services {
+		labels[planned.Name] = planned.Labels
+	}
+	exists := func(name string) bool { _, ok := labels[name]; return ok }
 	cycle := findCycle(spec.Name, func(name string) (names []string) {
-		labels, _ := labelsOf(name)
-		for _, next := range depends.After(labels) {
-			names = append(names, swarmspec.InStack(labels[dockerlabel.Stack], next, exists))
+		for _, next := range depends.After(labels[name]) {
+			names = append(names, swarmspec.InStack(labels[name][dockerlabel.Stack], next, exists))
 		}
 		return names
 	})
 	if cycle != nil {
-		return under(keyServiceLabels, fault.Invalid("label %s: services would wait for each other: %s", depends.LabelAfter, strings.Join(cycle, " after ")))
+		return inStack(spec, under(keyServiceLabels, fault.Invalid("label %s: services would wait for each other: %s", depends.LabelAfter, strings.Join(cycle, " after "))))
 	}
 	return nil
 }
@@ -237,16 +271,4 @@ func findCycle(start string, refersTo func(name string) []string) []string {
 		return nil
 	}
 	return find(start, []string{start})
-}
-
-// serviceLabelsByName returns the labels of all services, stored or planned.
-func (k *Checker) serviceLabelsByName() map[string]map[string]string {
-	labels := make(map[string]map[string]string)
-	for _, s := range objects.Services(k.Cluster) {
-		labels[s.Spec.Annotations.Name] = s.Spec.Annotations.Labels
-	}
-	for _, spec := range k.planned {
-		labels[spec.Name] = spec.Labels
-	}
-	return labels
 }

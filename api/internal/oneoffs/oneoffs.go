@@ -139,14 +139,14 @@ func (h *Handler) planFromSpec(ctx context.Context, req oneoff.Request) (oneoff.
 	if found := objects.ServicesNamed(h.Cluster, req.Spec.Name); len(found) > 0 {
 		deployed, service = found[0], found[0].Copy()
 	}
-	spec, _, err := h.Admit.Service(ctx, req.Spec, deployed) // the warnings are about running it as a service
+	change, err := h.Admit.Service(ctx, *req.Spec, deployed, admit.Reuse) // the warnings are about running it as a service
 	if err != nil {
 		return oneoff.Order{}, err
 	}
-	if err := h.Writer.Prepare(spec, cmp.Or(deployed, &api.Service{Spec: *spec}), "", ""); err != nil {
+	if err := h.Writer.Prepare(change.Next, cmp.Or(deployed, &api.Service{Spec: *change.Next}), "", ""); err != nil {
 		return oneoff.Order{}, err
 	}
-	service.Spec = *spec
+	service.Spec = *change.Next
 	return allocator.PlanOneOffAs(h.Cluster.Store(), service, h.Cluster.NodeID(), req)
 }
 

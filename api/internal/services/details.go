@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/api/defaults"
 
+	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/cluster/objects"
@@ -50,7 +51,11 @@ func (h *Handler) details(w http.ResponseWriter, r *http.Request) error {
 	if shown.Spec.TaskTemplate.ContainerSpec == nil { // not a container, so no probe
 		return httpx.WriteJSON(w, http.StatusOK, &out)
 	}
-	if out.Explain, err = h.explain(&shown.Spec, view.Service); err != nil {
+	admitted, err := admit.Spec(&shown.Spec, h.Admit.Images)
+	if err == nil {
+		out.Explain, err = h.explain(&shown.Spec, admitted, view.Service)
+	}
+	if err != nil {
 		// An older version stored the spec, and this one would refuse it. The service
 		// continues.
 		out.Explain = satl.Explanation{Warnings: []string{fault.Text(err)}, Table: []satl.Row{}}

@@ -30,19 +30,17 @@ func (h *Handler) healthExplain(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	spec.Name = cmp.Or(spec.Name, "unnamed")
-	h.Admit.ApplyPreset(&spec, nil)
-	e, err := h.explain(&spec, nil)
+	admitted, err := h.Admit.Complete(&spec, nil)
+	if err != nil {
+		return err
+	}
+	e, err := h.explain(&spec, admitted, nil)
 	return httpx.Result(w, &e, err)
 }
 
-// explain checks a spec as create does, and computes the detection times of its probe. service has
-// that spec, or is nil.
-func (h *Handler) explain(spec *swarm.ServiceSpec, service *api.Service) (satl.Explanation, error) {
-	admitted, err := admit.Spec(spec, h.Admit.Images)
-	if err != nil {
-		return satl.Explanation{}, err
-	}
-	e := satl.Explanation{Warnings: append([]string{}, admitted.Warnings...), Table: []satl.Row{}}
+// explain computes the detection times of an admitted spec's probe. service has that spec, or is nil.
+func (h *Handler) explain(spec *swarm.ServiceSpec, admitted admit.Result, service *api.Service) (e satl.Explanation, err error) {
+	e = satl.Explanation{Warnings: append([]string{}, admitted.Warnings...), Table: []satl.Row{}}
 	e.Settings = h.Admit.Settings(spec, admitted.Probe, service)
 	if err := explainLabels(&e, spec); err != nil {
 		return e, err

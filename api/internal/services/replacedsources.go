@@ -11,6 +11,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
 	"satld/cluster/nodeapi"
 	"satld/cluster/objects"
@@ -83,29 +84,29 @@ func (h *Handler) replacedSources(serviceIDs []string) []replacedSource {
 }
 
 // replacedSourceWarnings names the bind mounts that show an outdated file to tasks which a deploy leaves running.
-func (h *Handler) replacedSourceWarnings(specs []*api.ServiceSpec) (warnings []string) {
+func (h *Handler) replacedSourceWarnings(changes []*admit.Change) (warnings []string) {
 	var serviceIDs []string
-	next := map[string]*api.ServiceSpec{}
-	for _, spec := range specs {
-		binds := slices.ContainsFunc(spec.Task.GetContainer().Mounts, func(m api.Mount) bool { return m.Type == api.MountTypeBind })
-		if current := h.serviceNamed(spec.Annotations.Name); binds && current != nil {
-			serviceIDs, next[current.ID] = append(serviceIDs, current.ID), spec
+	byID := map[string]*admit.Change{}
+	for _, c := range changes {
+		binds := slices.ContainsFunc(c.Next.Task.GetContainer().Mounts, func(m api.Mount) bool { return m.Type == api.MountTypeBind })
+		if binds && c.Current != nil {
+			serviceIDs, byID[c.Current.ID] = append(serviceIDs, c.Current.ID), c
 		}
 	}
 	if len(serviceIDs) == 0 {
 		return nil
 	}
 	for _, source := range h.replacedSources(serviceIDs) {
-		current, spec := objects.Service(h.Cluster, source.ServiceID), next[source.ServiceID]
-		if current == nil || spec == nil {
+		c := byID[source.ServiceID]
+		if c == nil {
 			continue
 		}
-		if preview, err := h.previewOf(spec, current); err != nil || preview.Restarts { // the write reports the error
+		if preview, err := c.Preview(); err != nil || preview.Restarts { // the write reports the error
 			continue
 		}
-		name := spec.Annotations.Name
+		name := c.Next.Annotations.Name
 		warnings = append(warnings, escape.Line(fmt.Sprintf("WARNING: %s on node %s has been replaced, but service %s still sees the earlier one. To apply the change, run %s",
-			source.Path, source.Node, name, remedy.For(name, spec.Annotations.Labels).Restart())))
+			source.Path, source.Node, name, remedy.For(name, c.Next.Annotations.Labels).Restart())))
 	}
 	slices.Sort(warnings)
 	return slices.Compact(warnings)

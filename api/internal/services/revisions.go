@@ -12,6 +12,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/cluster/objects"
@@ -80,32 +81,12 @@ func (h *Handler) preview(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	admitted, _, err := h.Admit.Preview(&spec, current)
+	change, err := h.Admit.Service(r.Context(), spec, current, admit.Part)
 	if err != nil {
 		return err
 	}
-	preview, err := h.previewOf(admitted, current)
+	preview, err := change.Preview()
 	return httpx.Result(w, preview, err)
-}
-
-// previewOf returns what writing an admitted spec would change.
-func (h *Handler) previewOf(admitted *api.ServiceSpec, current *api.Service) (satl.Preview, error) {
-	admitted = admitted.Copy()
-	if err := h.Writer.Prepare(admitted, current, "", ""); err != nil {
-		return satl.Preview{}, err
-	}
-	// On its way to the store, a spec loses its empty lists and maps.
-	encoded, err := admitted.Marshal()
-	if err != nil {
-		return satl.Preview{}, err
-	}
-	next := new(api.ServiceSpec)
-	if err := next.Unmarshal(encoded); err != nil {
-		return satl.Preview{}, err
-	}
-	preview := satl.Preview{Changes: append([]string{}, revision.Changes(&current.Spec, next)...)}
-	h.Cluster.Store().View(func(tx store.ReadTx) { preview.Restarts = orchestrator.Replaces(tx, current, next) })
-	return preview, nil
 }
 
 // rollBack returns a service to one of its revisions. It keeps its number of replicas.
@@ -146,13 +127,13 @@ func (h *Handler) restore(r *http.Request, current *api.Service, spec *api.Servi
 	if err != nil {
 		return nil, err
 	}
-	_, admitted, err := h.Admit.Service(r.Context(), &shown.Spec, current)
+	change, err := h.Admit.Service(r.Context(), shown.Spec, current, admit.Reuse)
 	if err != nil {
 		return nil, err
 	}
 	req := &api.UpdateServiceRequest{ServiceID: current.ID, Spec: spec, Rollback: revision.Restore}
 	auth := restoredAuth(spec.Task.GetContainer(), current.Spec.Task.GetContainer())
-	return admitted.Warnings, h.Writer.Update(r.Context(), req, objects.ServiceVersion(current), auth, "")
+	return change.Warnings, h.Writer.Update(r.Context(), req, objects.ServiceVersion(current), auth, "")
 }
 
 // restoredAuth returns the credentials for the image of an earlier spec. Its own may have expired, so it gets

@@ -248,20 +248,20 @@ func (h *Handler) create(w http.ResponseWriter, r *http.Request) error {
 	if spec.Name == "" {
 		spec.Name = namesgenerator.GetRandomName(0)
 	}
-	grpcSpec, admitted, err := h.Admit.Service(r.Context(), &spec, nil)
+	change, err := h.Admit.Service(r.Context(), spec, nil, admit.Write)
 	if err != nil {
 		return err
 	}
 	if err := access.EnsureCluster(r.Context(), h.Cluster); err != nil {
 		return err
 	}
-	admitted.Warnings = append(admitted.Warnings, h.Admit.KeptWarnings(grpcSpec)...)
-	id, err := h.Writer.Create(r.Context(), grpcSpec, auth)
+	change.Warnings = append(change.Warnings, change.Effects()...)
+	id, err := h.Writer.Create(r.Context(), change.Next, auth)
 	if err != nil {
 		return err
 	}
-	h.logAdmission(spec.Name, admitted)
-	return httpx.WriteJSON(w, http.StatusCreated, &swarm.ServiceCreateResponse{ID: id, Warnings: admitted.Warnings})
+	h.logAdmission(change)
+	return httpx.WriteJSON(w, http.StatusCreated, &swarm.ServiceCreateResponse{ID: id, Warnings: change.Warnings})
 }
 
 func (h *Handler) update(w http.ResponseWriter, r *http.Request) error {
@@ -289,6 +289,7 @@ func (h *Handler) update(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	purpose := admit.Write
 	if rollback == api.UpdateServiceRequest_PREVIOUS {
 		if current.PreviousSpec == nil {
 			return fault.Invalid("service %s does not have a previous spec: 'satl service versions %[1]s' lists the revisions for 'satl service rollback --to'", current.Spec.Annotations.Name)
@@ -298,25 +299,19 @@ func (h *Handler) update(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return err
 		}
-		spec = *shown.PreviousSpec
+		spec, purpose = *shown.PreviousSpec, admit.Reuse
 	}
-	grpcSpec, admitted, err := h.Admit.Service(r.Context(), &spec, current)
+	change, err := h.Admit.Service(r.Context(), spec, current, purpose)
 	if err != nil {
 		return err
 	}
-	if rollback == api.UpdateServiceRequest_NONE {
-		if err := h.Admit.Canaries(grpcSpec, current); err != nil {
-			return err
-		}
-	}
-	admitted.Warnings = append(admitted.Warnings, h.ifRestarts(h.Admit.GuessedGapWarning(grpcSpec, current), grpcSpec, current)...)
-	admitted.Warnings = slices.Concat(admitted.Warnings, h.Admit.UnnamedWarnings(grpcSpec, current), h.Admit.HiddenFileWarnings(grpcSpec, current))
-	req := &api.UpdateServiceRequest{ServiceID: current.ID, Spec: grpcSpec, Rollback: rollback}
+	change.Warnings = append(change.Warnings, change.Effects()...)
+	req := &api.UpdateServiceRequest{ServiceID: current.ID, Spec: change.Next, Rollback: rollback}
 	if err := h.Writer.Update(r.Context(), req, version, auth, r.URL.Query().Get("registryAuthFrom")); err != nil {
 		return err
 	}
-	h.logAdmission(spec.Name, admitted)
-	return httpx.WriteJSON(w, http.StatusOK, &swarm.ServiceUpdateResponse{Warnings: admitted.Warnings})
+	h.logAdmission(change)
+	return httpx.WriteJSON(w, http.StatusOK, &swarm.ServiceUpdateResponse{Warnings: change.Warnings})
 }
 
 // registryAuth returns the encoded registry credentials of a request, or "". It
@@ -330,15 +325,16 @@ func registryAuth(r *http.Request) (string, error) {
 }
 
 // logAdmission logs the warnings about a spec and the defaults written into it.
-func (h *Handler) logAdmission(name string, a admit.Result) {
-	if a.Applied != "" {
+func (h *Handler) logAdmission(c *admit.Change) {
+	name := c.Next.Annotations.Name
+	if c.Applied != "" {
 		// One string instead of fields, because operators search for this exact text
 		// and log formats would add quotes.
 		//nolint:sloglint // see above
 		h.Log.Info(fmt.Sprintf("tighter health probe defaults applied to a published service name=%s published=%s applied=%s",
-			name, a.Published, a.Applied))
+			name, c.Published, c.Applied))
 	}
-	for _, warning := range a.Warnings {
+	for _, warning := range c.Warnings {
 		h.Log.Warn(warning, "name", name) //nolint:sloglint // the text that the client gets
 	}
 }
@@ -378,7 +374,8 @@ func (h *Handler) checkStack(w http.ResponseWriter, r *http.Request) error {
 	if err := httpx.DecodeJSON(w, r, &stack); err != nil {
 		return err
 	}
-	return httpx.NoContent(w, h.Admit.Stack(stack))
+	_, err := h.Admit.Stack(r.Context(), stack, admit.Draft)
+	return httpx.NoContent(w, err)
 }
 
 func (h *Handler) stackWarnings(w http.ResponseWriter, r *http.Request) error {
@@ -386,16 +383,6 @@ func (h *Handler) stackWarnings(w http.ResponseWriter, r *http.Request) error {
 	if err := httpx.DecodeJSON(w, r, &stack); err != nil {
 		return err
 	}
-	var specs []*api.ServiceSpec
-	var warnings []string
-	for _, spec := range stack.Services {
-		next, own, err := h.Admit.Preview(&spec, h.serviceNamed(spec.Name))
-		if err != nil {
-			return err
-		}
-		specs, warnings = append(specs, next), append(warnings, own...)
-	}
-	out := h.effectsOf(stack.Services, specs, stack.Remove)
-	out.Warnings = append(out.Warnings, warnings...)
-	return httpx.WriteJSON(w, http.StatusOK, out)
+	_, out, err := h.admitDeploy(r.Context(), stack, nil, admit.DryRun)
+	return httpx.Result(w, out, err)
 }

@@ -18,9 +18,7 @@ import (
 	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
 	"satld/api/satl"
-	"satld/cluster/objects"
 	"satld/internal/model/dockerlabel"
-	"satld/internal/model/replica"
 	"satld/internal/model/stacks"
 	"satld/internal/store/limits"
 	"satld/internal/util/fault"
@@ -52,77 +50,45 @@ func (h *Handler) deployStack(w http.ResponseWriter, r *http.Request) error {
 
 // admitStack calls write with the admitted specs of a request, and returns what the user should know about them.
 func (h *Handler) admitStack(ctx context.Context, stack string, in satl.DeployStack, write func([]*api.ServiceSpec) error) (out satl.StackWarnings, _ error) {
-	declared, err := declaredSpecs(stack, in)
+	declared, auth, err := declaredSpecs(stack, in)
 	if err != nil {
 		return out, err
 	}
-	specs, admitted := make([]*api.ServiceSpec, len(declared)), make([]admit.Result, len(declared))
-	for i, s := range in.Services {
-		if specs[i], admitted[i], err = h.admitDeployed(ctx, h.Admit.Together(declared), s); err != nil {
-			return out, fmt.Errorf("service %s: %w", s.Spec.Name, err)
-		}
+	admitted, out, err := h.admitDeploy(ctx, satl.Stack{Services: declared, Remove: in.Remove}, auth, admit.Write)
+	if err != nil {
+		return out, err
 	}
-	out = h.effectsOf(declared, specs, in.Remove)
 	recreated, err := h.recreateDeleted(ctx, in.Missing)
 	if err != nil {
 		return out, err
 	}
-	if err := write(specs); err != nil {
+	out.Warnings = append(out.Warnings, recreated...)
+	if err := write(admitted.Specs()); err != nil {
 		return out, err
 	}
-	out.Warnings = append(out.Warnings, recreated...)
-	for i, a := range admitted {
-		h.logAdmission(declared[i].Name, a)
-		out.Warnings = append(out.Warnings, a.Warnings...)
+	for _, c := range admitted.Changes {
+		h.logAdmission(c)
 	}
 	return out, nil
 }
 
-// effectsOf returns what a deploy means for the data and the updates of its services. It compares with the stored ones.
-func (h *Handler) effectsOf(declared []swarm.ServiceSpec, specs []*api.ServiceSpec, removed []string) satl.StackWarnings {
-	out := satl.StackWarnings{Warnings: []string{}, Descriptions: map[string]string{}}
-	for _, name := range removed {
-		if old := h.serviceNamed(name); old != nil {
-			out.Warnings = append(out.Warnings, h.Admit.UnnamedWarnings(h.renamed(old, specs), old)...)
+// admitDeploy is all that a deploy does before its write, and so all of a dry run. auth has registry credentials by service.
+func (h *Handler) admitDeploy(ctx context.Context, stack satl.Stack, auth map[string]string, purpose admit.Purpose) (_ *admit.Request, out satl.StackWarnings, _ error) {
+	admitted, err := h.Admit.Stack(ctx, stack, purpose)
+	if err != nil {
+		return nil, out, err
+	}
+	var ofSpecs []string
+	for _, c := range admitted.Changes {
+		name := c.Next.Annotations.Name
+		if err := h.Writer.Prepare(c.Next, cmp.Or(c.Current, &api.Service{}), auth[name], ""); err != nil {
+			return nil, out, fmt.Errorf("service %s: %w", name, err)
 		}
+		ofSpecs = append(ofSpecs, c.Warnings...)
 	}
-	together := h.Admit.Together(declared)
-	for i, spec := range specs {
-		current := h.serviceNamed(spec.Annotations.Name)
-		gap := cmp.Or(together.GapWarning(&declared[i], spec, current), together.GuessedGapWarning(spec, current))
-		out.Warnings = append(out.Warnings, h.ifRestarts(gap, spec, current)...)
-		out.Warnings = append(out.Warnings, h.Admit.UnnamedWarnings(spec, current)...)
-		out.Warnings = append(out.Warnings, h.Admit.HiddenFileWarnings(spec, current)...)
-		if text := together.NewDescription(spec, current); text != "" {
-			out.Descriptions[spec.Annotations.Name] = text
-		}
-	}
-	out.Warnings = append(out.Warnings, h.replacedSourceWarnings(specs)...)
-	return out
-}
-
-// ifRestarts returns a warning, which may be "", if writing an admitted spec would replace tasks.
-func (h *Handler) ifRestarts(warning string, next *api.ServiceSpec, current *api.Service) []string {
-	if warning == "" {
-		return nil
-	}
-	if preview, err := h.previewOf(next, current); err != nil || !preview.Restarts { // the write reports the error
-		return nil
-	}
-	return []string{warning}
-}
-
-// renamed returns the spec in which a removed service continues under another name, or nil.
-func (h *Handler) renamed(removed *api.Service, specs []*api.ServiceSpec) *api.ServiceSpec {
-	if replica.In(removed.Spec.Annotations.Labels) == "" {
-		return nil // a derived ID ends with its service
-	}
-	for _, spec := range specs {
-		if h.serviceNamed(spec.Annotations.Name) == nil && stacks.Renames(spec, &removed.Spec) {
-			return spec
-		}
-	}
-	return nil
+	out = admitted.Effects()
+	out.Warnings = append(out.Warnings, slices.Concat(h.replacedSourceWarnings(admitted.Changes), ofSpecs)...)
+	return admitted, out, nil
 }
 
 // recreateDeleted serves satl.DeployStack.Missing, and returns a warning for each directory that it creates.
@@ -137,50 +103,34 @@ func (h *Handler) recreateDeleted(ctx context.Context, missing []string) (warnin
 	return warnings, err
 }
 
-// declaredSpecs returns the specs of a request, if it is consistent.
-func declaredSpecs(stack string, in satl.DeployStack) (specs []swarm.ServiceSpec, _ error) {
+// declaredSpecs returns the specs of a request and their registry credentials by name, if it is consistent.
+func declaredSpecs(stack string, in satl.DeployStack) (specs []swarm.ServiceSpec, auth map[string]string, _ error) {
 	if err := limits.ObjectSpec.Check("the names of later services", int64(len(strings.Join(in.Later, " ")))); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if len(in.File) > longestPath {
-		return nil, fault.Invalid("the path of the Compose file has more than %d bytes", longestPath)
+		return nil, nil, fault.Invalid("the path of the Compose file has more than %d bytes", longestPath)
 	}
 	names := slices.Concat(in.Remove, in.Later)
+	auth = map[string]string{}
 	for _, s := range in.Services {
 		if s.Spec.Labels[dockerlabel.Stack] != stack {
-			return nil, fault.Invalid("service %s must have the label %s=%s", s.Spec.Name, dockerlabel.Stack, stack)
+			return nil, nil, fault.Invalid("service %s must have the label %s=%s", s.Spec.Name, dockerlabel.Stack, stack)
 		}
+		if _, err := registry.DecodeAuthConfig(s.RegistryAuth); err != nil {
+			return nil, nil, fault.Invalid("service %s: invalid RegistryAuth: %v", s.Spec.Name, err)
+		}
+		auth[s.Spec.Name] = s.RegistryAuth
 		specs, names = append(specs, s.Spec), append(names, s.Spec.Name)
 	}
 	seen := map[string]bool{}
 	for _, name := range names {
 		if seen[strings.ToLower(name)] {
-			return nil, fault.Invalid("service %s is named twice in the deploy", name)
+			return nil, nil, fault.Invalid("service %s is named twice in the deploy", name)
 		}
 		seen[strings.ToLower(name)] = true
 	}
-	return specs, nil
-}
-
-// admitDeployed returns a spec as its creation or update would store it.
-func (h *Handler) admitDeployed(ctx context.Context, checker *admit.Checker, s satl.DeployedService) (*api.ServiceSpec, admit.Result, error) {
-	if _, err := registry.DecodeAuthConfig(s.RegistryAuth); err != nil {
-		return nil, admit.Result{}, fault.Invalid("invalid RegistryAuth: %v", err)
-	}
-	current := h.serviceNamed(s.Spec.Name)
-	spec, admitted, err := checker.Service(ctx, &s.Spec, current)
-	if err == nil && current != nil {
-		err = checker.Canaries(spec, current)
-	}
-	if err != nil {
-		return nil, admit.Result{}, err
-	}
-	return spec, admitted, h.Writer.Prepare(spec, cmp.Or(current, &api.Service{}), s.RegistryAuth, "")
-}
-
-// serviceNamed returns the service with a name, or nil.
-func (h *Handler) serviceNamed(name string) *api.Service {
-	return cmp.Or(objects.ServicesNamed(h.Cluster, name)...)
+	return specs, auth, nil
 }
 
 // writeStep has the leader write a step with these specs.

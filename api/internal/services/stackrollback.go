@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/identity"
 
+	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/internal/model/deploys"
@@ -80,11 +81,12 @@ func (h *Handler) admitRestored(ctx context.Context, specs []*api.ServiceSpec) e
 		delete(s.Spec.Labels, replica.Label) // the leader decides it, and a service that is about to go may have it
 		shown = append(shown, s.Spec)
 	}
+	admitted, err := h.Admit.Stack(ctx, satl.Stack{Services: shown}, admit.Reuse)
+	if err != nil {
+		return err
+	}
 	for i, spec := range specs {
-		current := h.serviceNamed(spec.Annotations.Name)
-		if _, _, err := h.Admit.Together(shown).Service(ctx, &shown[i], current); err != nil {
-			return fmt.Errorf("service %s: %w", spec.Annotations.Name, err)
-		}
+		current := admitted.Changes[i].Current
 		if current == nil {
 			continue
 		}

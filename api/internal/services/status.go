@@ -24,7 +24,7 @@ func (h *Handler) status(w http.ResponseWriter, r *http.Request) error {
 	var ids, selected []string
 	for _, name := range r.URL.Query()["service"] {
 		var members []*api.Service
-		if objects.Service(h.Cluster, name) == nil && h.serviceNamed(name) == nil { // a stack comes before the prefix of an ID
+		if objects.Service(h.Cluster, name) == nil && len(objects.ServicesNamed(h.Cluster, name)) == 0 { // a stack comes before the prefix of an ID
 			h.Cluster.Store().View(func(tx store.ReadTx) { members = stacks.Services(tx, name) })
 		}
 		for _, svc := range members {

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: BSD-2-Clause
+
+package admit
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/containerd/errdefs"
+	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
+
+	"satld/api/satl"
+	"satld/internal/model/revision"
+	"satld/internal/util/escape"
+	"satld/internal/util/fault"
+	"satld/orchestrator"
+)
+
+// Purpose is why a client sends specs. All purposes take the steps of Change.admit, except those that cannot apply.
+type Purpose int
+
+const (
+	// Write creates or updates services.
+	Write Purpose = iota
+	// DryRun is Write without any change.
+	DryRun
+	// Reuse restores an earlier spec, or runs a one-off command with a spec. Neither starts canaries.
+	Reuse
+	// Draft checks a stack before the versions of its images and secrets are known. So it leaves out what depends on these.
+	Draft
+	// Part previews one service of a deploy, without the other services and the networks that come with it.
+	Part
+)
+
+func (p Purpose) writes() bool         { return p == Write || p == Reuse }
+func (p Purpose) startsCanaries() bool { return p == Write || p == DryRun }
+func (p Purpose) warns() bool          { return p != Draft && p != Part }
+
+// mayOmitNetworks reports whether a deploy may create networks that the request does not declare. The dry run of satl 0.7.0 declares none.
+func (p Purpose) mayOmitNetworks() bool { return p == Part || p == DryRun }
+
+// Change is the admitted creation or update of a service.
+type Change struct {
+	Result
+	Current *api.Service     // nil at creation
+	Next    *api.ServiceSpec // for the store
+
+	k       *Checker
+	request *Request
+	spec    *swarm.ServiceSpec // Next before its conversion
+	onHost  bool               // its tasks are in the host network
+}
+
+// Service admits a spec for one service. current is the service to update, nil at creation.
+func (k *Checker) Service(ctx context.Context, spec swarm.ServiceSpec, current *api.Service, purpose Purpose) (*Change, error) {
+	r := &Request{k: k, purpose: purpose, stack: satl.Stack{Services: []swarm.ServiceSpec{spec}}}
+	c := &Change{Current: current, k: k, request: r, spec: &r.stack.Services[0]}
+	return c, c.admit(ctx)
+}
+
+// admit checks the spec, fills in its defaults, resolves its networks, and converts it for the store.
+func (c *Change) admit(ctx context.Context) error {
+	resolveNetworks := func() error { return inStack(c.spec, under("networks", c.resolveNetworks(ctx))) }
+	for _, step := range []func() error{
+		c.admitAddresses, c.checkLinuxNodes, c.complete, c.checkPortNodes, c.admitRelations, resolveNetworks, c.convert, c.checkCanaries,
+	} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	if c.request.purpose == DryRun {
+		c.warn(c.deviceWarnings(), c.k.probeProgramWarnings(c.spec, c.Probe), c.addressWarnings(), majorityWarnings(c.Current, c.Next), escape.Lines(hostAccessWarnings(c.Current, c.Next)))
+	} else if c.request.purpose.warns() {
+		c.addWarnings()
+	}
+	return nil
+}
+
+func (c *Change) warn(warnings ...[]string) {
+	c.Warnings = append(c.Warnings, slices.Concat(warnings...)...)
+}
+
+// Complete fills in the defaults of a spec, and checks it by itself. That part of admission works on any node.
+func (k *Checker) Complete(spec *swarm.ServiceSpec, current *api.Service) (Result, error) {
+	ofDefaults := k.ApplyPreset(spec, current)
+	result, err := Spec(spec, k.Images)
+	result.Warnings = append(result.Warnings, ofDefaults...)
+	return result, err
+}
+
+func (c *Change) complete() (err error) {
+	earlier := c.Warnings
+	c.Result, err = c.k.Complete(c.spec, c.Current)
+	c.warn(earlier)
+	return err
+}
+
+// admitRelations checks the spec against the other services.
+func (c *Change) admitRelations() error {
+	if c.request.purpose == Part {
+		return nil // its deploy may also change the others, as when two services exchange their order
+	}
+	if err := cmp.Or(c.admitStartOrder(), c.checkReplicaID()); err != nil {
+		return err
+	}
+	if len(dependentOf(c.spec).required) == 0 {
+		return nil
+	}
+	warnings, err := c.k.dependents(c.request.stack.Services...).admit(c.spec)
+	c.warn(warnings)
+	return err
+}
+
+// resolveNetworks replaces the names of networks by IDs, except for those that do not exist yet. A service can refer only
+// to networks in the store, so the first one that uses a predefined network adds an object for it. Admission writes nothing else.
+func (c *Change) resolveNetworks(ctx context.Context) error {
+	attachments, purpose := taskNetworks(c.spec), c.request.purpose
+	for i, at := range attachments {
+		n, err := c.k.Networks.Find(at.Target, "")
+		isOmitted := errdefs.IsNotFound(err) && purpose.mayOmitNetworks()
+		if isOmitted || c.request.networks[at.Target] != nil {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(attachments[:i], func(earlier swarm.NetworkAttachmentConfig) bool { return earlier.Target == n.ID }) {
+			return fault.Invalid("network %s is listed twice", n.Name)
+		}
+		if err := admitAttachment(c.spec, n); err != nil {
+			return err
+		}
+		attachments[i].Target, c.onHost = n.ID, c.onHost || n.IsHost()
+		if n.Predefined && purpose.writes() {
+			if err := c.k.Networks.EnsureStored(ctx, n); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// convert sets Next, and checks it against the stored service.
+func (c *Change) convert() (err error) {
+	if c.Next, err = storedSpec(c.spec); err != nil {
+		return inStack(c.spec, err)
+	}
+	c.releaseUnnamed()
+	warnings, err := checkDatabase(c.Current, c.Next)
+	c.warn(warnings)
+	return inStack(c.spec, err)
+}
+
+// addWarnings adds the warnings that no check finds on its way.
+func (c *Change) addWarnings() {
+	c.warn(c.deviceWarnings(), c.k.probeProgramWarnings(c.spec, c.Probe))
+	if c.onHost && c.Published != "" {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("service %s: published ports are discarded when using host network mode", c.spec.Name))
+	} else {
+		c.warn(c.k.portWarnings(c.Next, c.Current), escape.Lines(c.claimWarnings()))
+	}
+	c.warn(c.addressWarnings(), singleReplicaWarnings(c.spec, c.Probe.Settings.Profile), canaryWarnings(c.spec, c.onHost))
+	c.warn(c.encryptionWarnings(), escape.Lines(hostAccessWarnings(c.Current, c.Next)), majorityWarnings(c.Current, c.Next))
+}
+
+// Effects returns warnings about what the change means for the requests and the data of the service.
+func (c *Change) Effects() []string {
+	if c.Current != nil {
+		return slices.Concat(c.gapWarnings(), c.unnamedWarnings(), c.hiddenFileWarnings())
+	}
+	if c.request.isDeploy {
+		return nil // the description says what the service keeps
+	}
+	return c.keptWarnings()
+}
+
+// Preview returns what writing an update would change.
+func (c *Change) Preview() (satl.Preview, error) {
+	prepared := c.Next.Copy()
+	if err := c.k.Writer.Prepare(prepared, c.Current, "", ""); err != nil {
+		return satl.Preview{}, err
+	}
+	// On its way to the store, a spec loses its empty lists and maps.
+	encoded, err := prepared.Marshal()
+	if err != nil {
+		return satl.Preview{}, err
+	}
+	next := new(api.ServiceSpec)
+	if err := next.Unmarshal(encoded); err != nil {
+		return satl.Preview{}, err
+	}
+	preview := satl.Preview{Changes: append([]string{}, revision.Changes(&c.Current.Spec, next)...)}
+	c.k.Cluster.Store().View(func(tx store.ReadTx) { preview.Restarts = orchestrator.Replaces(tx, c.Current, next) })
+	return preview, nil
+}
