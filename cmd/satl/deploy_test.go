@@ -100,6 +100,24 @@ func TestDeployThatAnotherUpdateReplacesFails(t *testing.T) {
 	expect(t, d, 1, []string{"shop_web  failed     another update has replaced this one\n"}, []string{"the deploy has failed"}, "compose", "up")
 }
 
+func TestDryRunAndDeployPrintAWarningOnce(t *testing.T) {
+	inShop(t)
+	const warning = "the ingress network is not encrypted"
+	answers, ofTwo := crashingShop(), satl.StackWarnings{Warnings: []string{warning, "another one", warning}}
+	answers["POST /satl/v1/stacks/warnings"] = ofTwo
+	answers["POST /satl/v1/stacks/shop/deploys"] = satl.DeployStarted{DeployStatus: shopDeploy(satl.DeployDone, satl.DeployVerdict{}), StackWarnings: ofTwo}
+	d, body := daemontest.Answering(t, answers)
+	for _, line := range []string{"compose up --dry-run", "compose up -d", "stack deploy --dry-run shop", "stack deploy -d shop"} {
+		out, stderr, code := runSatl(t, []string{connection.EnvHost + "=" + d.Socket}, strings.Fields(line)...)
+		if code != 0 || strings.Count(out+stderr, warning) != 1 || strings.Count(out+stderr, "another one") != 1 {
+			t.Errorf("%s: exit %d\n%s%s", line, code, out, stderr)
+		}
+	}
+	if sent := body("POST /satl/v1/stacks/warnings"); !strings.Contains(sent, `"Name":"shop_default"`) {
+		t.Errorf("the dry run does not declare its new network: %s", sent)
+	}
+}
+
 func TestOnlyAChosenUpdateOrderIsSent(t *testing.T) {
 	t.Parallel()
 	d, body := daemontest.Answering(t, map[string]any{"POST /services/create": swarm.ServiceCreateResponse{ID: "id"}})

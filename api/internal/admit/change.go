@@ -72,9 +72,7 @@ func (c *Change) admit(ctx context.Context) error {
 			return err
 		}
 	}
-	if c.request.purpose == DryRun {
-		c.warn(c.deviceWarnings(), c.k.probeProgramWarnings(c.spec, c.Probe), c.addressWarnings(), majorityWarnings(c.Current, c.Next), escape.Lines(hostAccessWarnings(c.Current, c.Next)))
-	} else if c.request.purpose.warns() {
+	if c.request.purpose.warns() {
 		c.addWarnings()
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"syscall"
 	"time"
@@ -184,9 +185,10 @@ func (c *Change) encryptionWarnings() []string {
 	if c.Next.Endpoint == nil || !slices.ContainsFunc(c.Next.Endpoint.Ports, func(p *api.PortConfig) bool { return p.PublishMode == api.PublishModeIngress }) {
 		return nil
 	}
+	planned := c.request.networks
 	var plainIngress, encrypted bool
-	for _, n := range objects.Networks(c.k.Cluster) {
-		attached := slices.ContainsFunc(c.Next.Task.Networks, func(a *api.NetworkAttachmentConfig) bool { return a.Target == n.ID })
+	for _, n := range slices.AppendSeq(objects.Networks(c.k.Cluster), maps.Values(planned)) {
+		attached := slices.ContainsFunc(c.Next.Task.Networks, func(a *api.NetworkAttachmentConfig) bool { return a.Target == n.ID || planned[a.Target] == n })
 		encrypted = encrypted || attached && swarmspec.IsEncrypted(n)
 		plainIngress = plainIngress || n.Spec.Ingress && !swarmspec.IsEncrypted(n)
 	}

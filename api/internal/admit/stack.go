@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -87,7 +88,7 @@ func (k *Checker) Stack(ctx context.Context, stack satl.Stack, purpose Purpose) 
 		}
 		r.Changes = append(r.Changes, c)
 	}
-	if purpose == Draft {
+	if !purpose.writes() {
 		return r, r.checkAsLeader()
 	}
 	return r, nil
@@ -145,7 +146,7 @@ func (r *Request) planNetworks() error {
 	return nil
 }
 
-// checkAsLeader refuses ports that are taken and services that exceed a limit, as the leader does at the write.
+// checkAsLeader has the refusals that a write gets from the leader, such as for a port that is taken.
 func (r *Request) checkAsLeader() error {
 	ports := portaddr.Claims[string]{}
 	for _, s := range objects.Services(r.k.Cluster) {
@@ -159,11 +160,26 @@ func (r *Request) checkAsLeader() error {
 		}
 	}
 	for _, c := range r.Changes {
+		if err := c.checkReplaceable(); err != nil {
+			return err
+		}
 		if err := claimPorts(ports, c.Next, r.stack.Services, c.spec); err != nil {
 			return inStack(c.spec, under("ports", err))
 		}
 	}
 	return objects.CheckLimits(r.k.Cluster, r.Specs())
+}
+
+// checkReplaceable refuses the update of a service that a deploy cannot change into the next one.
+func (c *Change) checkReplaceable() error {
+	switch {
+	case c.Current == nil, c.request.purpose == Draft: // a draft may be for a one-off command, which leaves the service alone
+	case stacks.Of(&c.Current.Spec) != stacks.Of(c.Next):
+		return fault.Conflict("service %s already exists, and is not part of stack %s", c.spec.Name, stacks.Of(c.Next))
+	case reflect.TypeOf(c.Current.Spec.Mode) != reflect.TypeOf(c.Next.Mode):
+		return fault.Invalid("service %s: service mode change is not allowed", c.spec.Name)
+	}
+	return nil
 }
 
 // Specs returns the admitted specs.

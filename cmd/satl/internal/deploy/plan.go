@@ -188,7 +188,7 @@ func (p *Plan) Prepare(ctx context.Context) error {
 
 // describeWarnings prints what the daemon would say about the services.
 func (p *Plan) describeWarnings(ctx context.Context) error {
-	stack := satl.Stack{Remove: p.orphanNames()}
+	stack := satl.Stack{Networks: p.networks, Remove: p.orphanNames()}
 	for _, s := range p.Services {
 		stack.Services = append(stack.Services, p.spec(s))
 	}
@@ -202,6 +202,17 @@ func (p *Plan) describeWarnings(ctx context.Context) error {
 // Describe prints what the deploy would change.
 func (p *Plan) Describe(ctx context.Context) error {
 	d := p.daemon
+	previews := map[*Service]satl.Preview{}
+	for _, s := range p.Services { // first, because the warnings depend on which services restart
+		if s.Before == nil {
+			continue
+		}
+		preview, err := p.foresee(ctx, s)
+		if err != nil {
+			return fmt.Errorf("preview the update of service %s: %w", s.Name, err)
+		}
+		previews[s] = preview
+	}
 	if err := p.describeWarnings(ctx); err != nil {
 		return err
 	}
@@ -215,7 +226,7 @@ func (p *Plan) Describe(ctx context.Context) error {
 		f.describe()
 	}
 	for _, s := range p.Services {
-		if err := p.describeService(ctx, s); err != nil {
+		if err := p.describeService(ctx, s, previews[s]); err != nil {
 			return err
 		}
 	}

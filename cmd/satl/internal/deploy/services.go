@@ -210,15 +210,11 @@ func (d Daemon) sayChanges(preview satl.Preview) {
 	}
 }
 
-func (p *Plan) describeService(ctx context.Context, s *Service) error {
+func (p *Plan) describeService(ctx context.Context, s *Service, preview satl.Preview) error {
 	d := p.daemon
 	if s.Before == nil {
 		d.say("Would create service %s", s.Name)
 		return nil
-	}
-	preview, err := p.foresee(ctx, s)
-	if err != nil {
-		return fmt.Errorf("preview the update of service %s: %w", s.Name, err)
 	}
 	now, err := d.diagnose(ctx, s)
 	if err != nil {

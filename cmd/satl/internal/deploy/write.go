@@ -87,8 +87,10 @@ func (p *Plan) Conclude(ctx context.Context, failed []string) error {
 }
 
 func (d Daemon) printWarnings(warnings []string) {
-	for _, warning := range warnings {
-		display.Of(d.Err).Warn(warning)
+	for i, warning := range warnings {
+		if !slices.Contains(warnings[:i], warning) { // several services can cause the same one
+			display.Of(d.Err).Warn(warning)
+		}
 	}
 }
 
