@@ -3,7 +3,6 @@
 package admit
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -102,10 +101,10 @@ func (c *Change) admitRelations() error {
 	if c.request.purpose == Part {
 		return nil // its deploy may also change the others, as when two services exchange their order
 	}
-	if err := cmp.Or(c.admitStartOrder(), c.checkReplicaID()); err != nil {
+	if err := c.checkReplicaID(); err != nil {
 		return err
 	}
-	if len(dependentOf(c.spec).required) == 0 {
+	if d := dependentOf(c.spec); len(d.required)+len(d.after) == 0 {
 		return nil
 	}
 	warnings, err := c.k.dependents(c.request.stack.Services...).admit(c.spec)

@@ -4,6 +4,7 @@ package admit
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/docker/docker/api/types/swarm"
@@ -11,17 +12,18 @@ import (
 
 	"satld/cluster/objects"
 	"satld/healthcheck"
+	"satld/internal/model/depends"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
 
-// dependent is a service with the services that it requires.
+// dependent is a service with the services that it requires, and those that it starts after.
 type dependent struct {
-	name, stack string
-	required    []string // before swarmspec.InStack
-	job         bool
+	name, stack     string
+	required, after []string // before swarmspec.InStack
+	job             bool
 }
 
 // dependents has services by their names in lower case, as the store compares them.
@@ -33,7 +35,7 @@ func (k *Checker) dependents(planned ...swarm.ServiceSpec) dependents {
 	for _, s := range objects.Services(k.Cluster) {
 		d := dependent{
 			name: s.Spec.Annotations.Name, stack: s.Spec.Annotations.Labels[dockerlabel.Stack], required: requiredBy(&s.Spec),
-			job: traits.LifetimeOf(&s.Spec).IsJob(),
+			after: depends.After(s.Spec.Annotations.Labels), job: traits.LifetimeOf(&s.Spec).IsJob(),
 		}
 		if fallback := objects.Fallback(k.Cluster, s); fallback != nil { // an automatic rollback restores it without admission
 			d.required = append(d.required, requiredBy(fallback)...)
@@ -51,7 +53,7 @@ func requiredBy(spec *api.ServiceSpec) []string {
 }
 
 func dependentOf(spec *swarm.ServiceSpec) dependent {
-	d := dependent{name: spec.Name, stack: spec.Labels[dockerlabel.Stack], job: traits.RequestLifetime(spec).IsJob()}
+	d := dependent{name: spec.Name, stack: spec.Labels[dockerlabel.Stack], after: depends.After(spec.Labels), job: traits.RequestLifetime(spec).IsJob()}
 	if c := spec.TaskTemplate.ContainerSpec; c != nil {
 		d.required = swarmspec.Required(spec.Labels, c.Labels)
 	}
@@ -59,10 +61,20 @@ func dependentOf(spec *swarm.ServiceSpec) dependent {
 }
 
 // requiredBy returns the full names of the services that one requires.
-func (all dependents) requiredBy(name string) (names []string) {
+func (all dependents) requiredBy(name string) []string {
 	d := all[strings.ToLower(name)]
-	for _, required := range d.required {
-		full := swarmspec.InStack(d.stack, required, func(n string) bool { _, ok := all[strings.ToLower(n)]; return ok })
+	return all.fullNames(d.stack, d.required)
+}
+
+// awaitedBy returns the full names of the services that one starts after.
+func (all dependents) awaitedBy(name string) []string {
+	d := all[strings.ToLower(name)]
+	return all.fullNames(d.stack, d.after)
+}
+
+func (all dependents) fullNames(stack string, short []string) (names []string) {
+	for _, name := range short {
+		full := swarmspec.InStack(stack, name, func(n string) bool { _, ok := all[strings.ToLower(n)]; return ok })
 		if other, ok := all[strings.ToLower(full)]; ok {
 			full = other.name
 		}
@@ -71,9 +83,13 @@ func (all dependents) requiredBy(name string) (names []string) {
 	return names
 }
 
-// admit refuses a service that requires itself, directly or through others: their failures would excuse each
-// other without end. It warns of required services that cannot serve.
+// admit refuses a service that waits for itself or requires itself, directly or through others: they would never start,
+// or their failures would excuse each other without end. It warns of required services that cannot serve.
 func (all dependents) admit(spec *swarm.ServiceSpec) (warnings []string, err error) {
+	if cycle := findCycle(spec.Name, all.awaitedBy); cycle != nil {
+		return nil, inStack(spec, under(keyServiceLabels, fault.Invalid("label %s: services would wait for each other: %s",
+			depends.LabelAfter, strings.Join(cycle, " after "))))
+	}
 	if cycle := findCycle(spec.Name, all.requiredBy); cycle != nil {
 		return nil, inStack(spec, under("labels", fault.Invalid("label %s: services would require each other: %s",
 			healthcheck.LabelRequires, strings.Join(cycle, " requires "))))
@@ -89,6 +105,27 @@ func (all dependents) admit(spec *swarm.ServiceSpec) (warnings []string, err err
 			spec.Name, name, why, spec.Name))
 	}
 	return warnings, nil
+}
+
+// findCycle returns a path of services from start back to it, or nil. refersTo returns the services that one refers to.
+func findCycle(start string, refersTo func(name string) []string) []string {
+	seen := map[string]bool{}
+	var find func(name string, path []string) []string
+	find = func(name string, path []string) []string {
+		for _, next := range refersTo(name) {
+			if next == start {
+				return append(path, next)
+			}
+			if !seen[next] {
+				seen[next] = true
+				if cycle := find(next, append(slices.Clip(path), next)); cycle != nil {
+					return cycle
+				}
+			}
+		}
+		return nil
+	}
+	return find(start, []string{start})
 }
 
 // admitRequires checks the label satl.health.requires, which both a service and its containers can have.

@@ -18,14 +18,12 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/objects"
-	"satld/internal/model/depends"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/remedy"
 	"satld/internal/model/replica"
 	"satld/internal/model/stacks"
 	"satld/internal/util/fault"
-	"satld/swarmspec"
 )
 
 // keyError is an error about one key of a service in a Compose file.
@@ -240,51 +238,4 @@ func republish(spec *swarm.ServiceSpec, p *api.PortConfig, number uint32) string
 	change := remedy.Retarget(uint16(p.TargetPort), []string{fmt.Sprintf("%d:%d", number, p.TargetPort)})
 	change.Replaces = []string{fmt.Sprintf("%d:%d", p.PublishedPort, p.TargetPort)}
 	return how(spec, change)
-}
-
-// admitStartOrder refuses a service that would wait for itself, directly or through others.
-func (c *Change) admitStartOrder() error {
-	spec := c.spec
-	if spec.Labels[depends.LabelAfter] == "" {
-		return nil
-	}
-	labels := make(map[string]map[string]string) // by the name of a service
-	for _, s := range objects.Services(c.k.Cluster) {
-		labels[s.Spec.Annotations.Name] = s.Spec.Annotations.Labels
-	}
-	for _, planned := range c.request.stack.Services {
-		labels[planned.Name] = planned.Labels
-	}
-	exists := func(name string) bool { _, ok := labels[name]; return ok }
-	cycle := findCycle(spec.Name, func(name string) (names []string) {
-		for _, next := range depends.After(labels[name]) {
-			names = append(names, swarmspec.InStack(labels[name][dockerlabel.Stack], next, exists))
-		}
-		return names
-	})
-	if cycle != nil {
-		return inStack(spec, under(keyServiceLabels, fault.Invalid("label %s: services would wait for each other: %s", depends.LabelAfter, strings.Join(cycle, " after "))))
-	}
-	return nil
-}
-
-// findCycle returns a path of services from start back to it, or nil. refersTo returns the services that one refers to.
-func findCycle(start string, refersTo func(name string) []string) []string {
-	seen := map[string]bool{}
-	var find func(name string, path []string) []string
-	find = func(name string, path []string) []string {
-		for _, next := range refersTo(name) {
-			if next == start {
-				return append(path, next)
-			}
-			if !seen[next] {
-				seen[next] = true
-				if cycle := find(next, append(slices.Clip(path), next)); cycle != nil {
-					return cycle
-				}
-			}
-		}
-		return nil
-	}
-	return find(start, []string{start})
 }

@@ -44,6 +44,7 @@ func TestStartOrderCycle(t *testing.T) {
 	if status, _, body := f.do(t, "POST", "/services/create", spec("db", "web")); status != 400 || !strings.Contains(body, want) {
 		t.Errorf("status %d, %s; want %q", status, body, want)
 	}
+	f.refused(t, 400, want, "POST", "/services/create", spec("db", "WEB")) // the store ignores the case of names
 	f.must(t, 201, "POST", "/services/create", spec("db", "other"))
 }
 
