@@ -38,7 +38,7 @@
 //	which slots a scale-down removes            internal/snapshot/surplus.go
 //	which slots a rollout replaces, and when    internal/rollout/slots.go
 //	which new tasks need no window              internal/snapshot/pace.go
-//	how many slots a wave has                   internal/rollout/waves.go
+//	the size of a wave, and its second try      internal/rollout/waves.go
 //	when a rollout fails, and what follows      internal/rollout/failures.go
 //	when a dependency excuses a failure         internal/snapshot/excuse.go
 //	canaries; the job that an update waits for  internal/rollout/canary.go; internal/snapshot/gate.go

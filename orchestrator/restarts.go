@@ -56,6 +56,9 @@ func planSlot(s *snapshot.Snapshot, sl *snapshot.Slot) (intents []intent.Intent)
 
 // startWaits reports whether a task in desired state READY must not start yet, and when to look again.
 func startWaits(s *snapshot.Snapshot, t *snapshot.Task) (waits bool, next time.Time) {
+	if at := rollout.SecondTryAt(s, t); at.After(s.Now) {
+		return true, at
+	}
 	if at := loop.Later(t.DueAt(), t.StopsUntil()); at.After(s.Now) {
 		return true, at
 	}
@@ -111,7 +114,7 @@ func restartOf(s *snapshot.Snapshot, t *snapshot.Task) intent.Stop {
 		old.State.Restart.ExcusedBy = t.ExcusedBy()
 	}
 	if counts && rollout.RecordEnd(s, old) {
-		return stop // the rollback replaces the task
+		return stop // the rollout replaces the task
 	}
 	// A paused node keeps the task of a global service, but takes no new one.
 	deferred := s.Global && s.Eligible(t.Node) && !s.Accepts(t.Node) && !t.Outdated

@@ -27,6 +27,8 @@ type script struct {
 
 	pid  int                  // reported while it starts, as in a stack
 	runs *condition.Condition // reported once it runs; may be nil
+
+	atStart func(*api.Task) script // if set, its result applies from the start of the process on
 }
 
 // good returns the script of a task that starts in a second and keeps running.

@@ -162,6 +162,9 @@ func (s *sim) step(t *api.Task) time.Duration {
 		if t.DesiredState < api.TaskStateRunning {
 			return time.Hour
 		}
+		if b.script.atStart != nil {
+			b.script = b.script.atStart(t)
+		}
 		due = now
 		status.State, status.Message = api.TaskStateStarting, "starting"
 		status.RuntimeStatus = &api.TaskStatus_Container{Container: &api.ContainerStatus{}}

@@ -27,6 +27,7 @@ const (
 	LabelProven   = "satl.rollout.proven"
 	LabelFailed   = "satl.rollout.failed"
 	LabelReason   = "satl.rollout.reason"
+	labelPace     = "satl.rollout.pace"
 	LabelCanary   = "satl.rollout.canary"
 	labelPromoted = "satl.rollout.promoted"
 	LabelReplaces = "satl.rollout.replaces"
@@ -135,6 +136,8 @@ func (s *State) decode(key, value string) {
 		s.Rollout.FailedIn = rolloutstate.ID(value)
 	case LabelReason:
 		s.Rollout.FailureReason = value
+	case labelPace:
+		s.Rollout.Pace = Pace(value)
 	case LabelCanary:
 		s.Rollout.Canary = Canary(value)
 	case labelPromoted:
@@ -241,6 +244,7 @@ func (s *State) encode() []label {
 		optional(LabelProven, formatTime(s.Rollout.ProvenAt)),
 		optional(LabelFailed, string(s.Rollout.FailedIn)),
 		optional(LabelReason, s.Rollout.FailureReason),
+		optional(labelPace, string(s.Rollout.Pace)),
 		optional(LabelCanary, string(s.Rollout.Canary)),
 		optional(labelPromoted, formatTime(s.Rollout.PromotedAt)),
 		optional(LabelReplaces, s.Rollout.Replaces),

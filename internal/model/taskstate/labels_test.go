@@ -72,6 +72,7 @@ var releasedLabels = map[string]string{
 	"satl.suspended":         "true",
 	"satl.rollout.data-fits": "0123",
 	"satl.rollout.data-of":   "former",
+	"satl.rollout.pace":      "wave",
 }
 
 var releasedState = State{
@@ -82,7 +83,7 @@ var releasedState = State{
 	},
 	Rollout: Rollout{
 		ID: "2026-03-04T05:00:00Z/42", ProvenAt: at(2), FailedIn: "2026-03-04T04:00:00Z/41", FailureReason: "still starting after 1m",
-		Canary: "none", PromotedAt: at(9), Replaces: "old", DataOf: "former", DataFits: "0123",
+		Canary: "none", PromotedAt: at(9), Replaces: "old", DataOf: "former", DataFits: "0123", Pace: InWave,
 	},
 	Stop:      Stop{OrderedAt: at(3), GrantedAt: at(4), Misplaced: true, Evicted: true, Suspended: true},
 	Drain:     Drain{Since: at(6), StandInFailedAt: at(7), StandInError: "its node became unavailable", Stays: true, StandsInFor: "drained", Relocated: true},

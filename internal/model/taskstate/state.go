@@ -70,7 +70,7 @@ const (
 	Completed                 // the task has exited with 0, and the condition is "on-failure"
 )
 
-// Rollout is a task's part in rollouts. A restart hands ID, ProvenAt and FailedIn to the successor.
+// Rollout is a task's part in rollouts. A restart hands ID, ProvenAt, FailedIn and Pace to the successor.
 type Rollout struct {
 	// ID is the rollout that created the task.
 	ID rolloutstate.ID
@@ -80,6 +80,8 @@ type Rollout struct {
 	FailedIn rolloutstate.ID
 	// FailureReason is why the task counts as failed although it has not ended.
 	FailureReason string
+	// Pace is set if satld has chosen how many tasks start with this one.
+	Pace Pace
 	// Canary is set until the task is promoted.
 	Canary Canary
 	// PromotedAt is set on a canary that was healthy at its promotion. It needs no monitoring window.
@@ -92,6 +94,16 @@ type Rollout struct {
 	// DataFits is the program of that task, if no other one had changed the data when this task was created.
 	DataFits Program
 }
+
+// Pace is how a rollout starts a task.
+type Pace string
+
+// The paces. They are stored, so they never change.
+const (
+	Unpaced  Pace = ""
+	InWave   Pace = "wave"       // with others, after the proof of its release
+	OneByOne Pace = "one-by-one" // it has failed in a wave, or follows such a failure
+)
 
 // Program identifies an image and a command.
 type Program string

@@ -208,6 +208,7 @@ func (stop *Stop) AddSuccessor(s *snapshot.Snapshot, old *snapshot.Draft, used r
 	own.ID = cmp.Or(inherited.ID, own.ID)
 	own.ProvenAt = cmp.Or(inherited.ProvenAt, own.ProvenAt)
 	own.FailedIn = cmp.Or(inherited.FailedIn, own.FailedIn)
+	own.Pace = cmp.Or(inherited.Pace, own.Pace)
 	return t
 }
 

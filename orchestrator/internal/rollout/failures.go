@@ -19,6 +19,7 @@ import (
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/internal/util/loop"
+	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/specs"
@@ -41,8 +42,13 @@ func failOverdue(s *snapshot.Snapshot) (intents []intent.Intent, next time.Time)
 			continue
 		}
 		failed := p.New.Edit()
-		failed.State.Rollout.Fail(s.Rollout.ID)
 		failed.State.Rollout.FailureReason = why
+		if getsSecondTry(s, p.New) && p.Old.Any(isDependable) {
+			failed.State.Rollout.Pace = taskstate.OneByOne
+			intents = append(intents, intent.Stop{Cause: cause.FailedSuccessor, Tasks: []*snapshot.Draft{failed}})
+			continue
+		}
+		failed.State.Rollout.Fail(s.Rollout.ID)
 		intents = append(intents, intent.Update("task does not start", failed))
 	}
 	return intents, next
@@ -164,8 +170,8 @@ func giveUp(s *snapshot.Snapshot, last *snapshot.Task) intent.Write {
 }
 
 // RecordEnd marks a task that has ended by itself as proven or failed, if a rollout still watches its slot. It reports
-// whether that failure causes a rollback, which then replaces the task.
-func RecordEnd(s *snapshot.Snapshot, d *snapshot.Draft) (rollback bool) {
+// whether the task needs no restart, because a rollback or a second try replaces it.
+func RecordEnd(s *snapshot.Snapshot, d *snapshot.Draft) (replaced bool) {
 	t := d.Base
 	failsLate := t.Failed() && snapshot.StaysWatched(t)
 	besideOld := t.Slot.Live.Any(func(o *snapshot.Task) bool { return o.Outdated })
@@ -179,6 +185,10 @@ func RecordEnd(s *snapshot.Snapshot, d *snapshot.Draft) (rollback bool) {
 	}
 	if !s.Rollout.Active() {
 		return false
+	}
+	if getsSecondTry(s, t) {
+		d.State.Rollout.Pace = taskstate.OneByOne
+		return besideOld // an empty slot gets a restart: see SecondTryAt
 	}
 	tooLittleEvidence := firstCrashWithData(s, t)
 	if (tooLittleEvidence || overlappedEarlier(s, t)) && task.End(t.Task) == taskstate.NoEnd {

@@ -164,6 +164,7 @@ func storeState(service *api.Service, state rolloutstate.State) intent.Write {
 }
 
 // announceRefusals shows in the status why the guard holds up the first slot that it does: for members, or for the last serving task.
+// It also says why an update has slowed down.
 func announceRefusals(s *snapshot.Snapshot, refusals []guard.Refusal) []intent.Intent {
 	state := s.Rollout.Enter(rolloutstate.Updating, "")
 	if s.Rollout.IsRollback() {
@@ -178,7 +179,10 @@ func announceRefusals(s *snapshot.Snapshot, refusals []guard.Refusal) []intent.I
 	if len(refusals) > 0 && state.AwaitedMembers == "" && !s.Rollout.IsRollback() {
 		state.Phase = rolloutstate.SparingLastTask
 	}
-	if state.Phase == s.Rollout.Phase && state.AwaitedMembers == s.Rollout.AwaitedMembers {
+	if state.Phase == rolloutstate.Updating && waveHasFailed(s) {
+		state.Detail = ": one task at a time, because a wave has failed"
+	}
+	if state.Phase == s.Rollout.Phase && state.AwaitedMembers == s.Rollout.AwaitedMembers && state.Detail == s.Rollout.Detail {
 		return nil
 	}
 	return []intent.Intent{announce(s, state)}

@@ -171,8 +171,11 @@ func startSlots(s *snapshot.Snapshot) (intents []intent.Intent) {
 	sortByUrgency(waiting, s.LastInNetworks())
 	free, next := freePlaces(s, inFlight+len(urgent))
 	intents = append(intents, intent.Wait(next))
+	pace := paceOfNext(s)
 	for _, p := range append(urgent, waiting[:min(len(waiting), free)]...) {
-		intents = append(intents, startSlot(s, p))
+		r := startSlot(s, p)
+		r.Create.State.Rollout.Pace, r.Create.State.Restart.Used = pace, usedByFirstTry(s, p.Slot)
+		intents = append(intents, r)
 	}
 	return intents
 }

@@ -48,6 +48,7 @@ func main() {
 	grpc := flag.Bool("grpc", false, "also serve a method of gRPC that answers like /work")
 	witness := flag.String("witness", "", "run the arguments as a command that stays connected to this unix socket")
 	release := flag.String("release", "", "the answer to /release")
+	hold := flag.String("hold", "", "keep a request for this URL open, and exit if it is refused")
 	flag.Parse()
 	if *witness != "" {
 		log.Fatal(witnessed(*witness, flag.Args()))
@@ -82,6 +83,11 @@ func main() {
 	}
 	if *master != "" {
 		log.Fatal(puppet(*master, host))
+	}
+	if *hold != "" {
+		if err := holdConnection(*hold); err != nil {
+			log.Fatal(err)
+		}
 	}
 	time.Sleep(*delay)
 	if *workerCount > 0 {
