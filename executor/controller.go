@@ -44,6 +44,8 @@ type controller struct {
 	applying chan struct{}            // holds a token during apply
 	standby  atomic.Bool              // it was reported as a canary without traffic, and the packet filter may not have it yet
 
+	capacity atomic.Int64 // see condition.Condition
+
 	reported   atomic.Bool // see reportOverdue
 	closed     atomic.Bool // the agent is done with the task
 	progressed loop.Signal // the task has got its container, or waiting or closed is set
@@ -70,6 +72,7 @@ func (e *taskExecutor) Controller(t *api.Task) (exec.Controller, error) {
 	c := &controller{executor: e, id: e.registry.idOfTask(t.ID), applying: make(chan struct{}, 1)}
 	c.latest.Store(t)
 	c.standby.Store(condition.Of(t).Holds&condition.Canary != 0)
+	c.capacity.Store(int64(condition.Of(t).Capacity))
 	if ctr, ok := e.registry.byID(c.id); ok {
 		c.adopt(ctr)
 	} else {
@@ -104,6 +107,7 @@ func (c *controller) Prepare(ctx context.Context) error {
 	err := c.prepare(ctx)
 	if err == nil || errors.Is(err, exec.ErrTaskPrepared) { // the check may have been interrupted
 		err = cmp.Or(c.preflight(ctx), err)
+		c.measureCapacity(ctx)
 	}
 	if err != nil && !errors.Is(err, exec.ErrTaskPrepared) && ctx.Err() == nil {
 		c.log().Warn("cannot prepare task", "err", err)
@@ -435,6 +439,9 @@ func (c *controller) Condition(state api.TaskState) (cond condition.Condition, t
 				ctr.mu.Unlock()
 			}
 		}
+	}
+	if state == api.TaskStateReady {
+		cond.Capacity = int(c.capacity.Load())
 	}
 	if f := c.failedPull.Load(); f != nil && state == api.TaskStatePreparing {
 		cond.PullError = f.text

@@ -50,6 +50,7 @@ type fakeRuntime struct {
 	updated     *resources.Limits    // of the last call of Update
 	updateErr   error
 	usage       container.StatsResponse
+	free        uint64      // memory
 	killed      func() bool // whether the daemon has been killed before this pause or resume
 }
 

@@ -30,6 +30,7 @@ type Runtime interface {
 	JailRemains(ctx context.Context, id string) (bool, error)
 	ResumeIfAbandoned(ctx context.Context, id string) (cancel func(), err error)
 
+	FreeMemory(id string) (uint64, error)
 	MemoryKills(ids []string) map[string]oom.Kills
 	FileLimitReached(ctx context.Context, id string) uint64
 	CPUWait(id string) (cpuwait.Sample, error)

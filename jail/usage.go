@@ -61,3 +61,15 @@ func (m *Manager) CPUWait(id string) (cpuwait.Sample, error) {
 	}
 	return cpuWait(pid)
 }
+
+// FreeMemory returns how many bytes further containers could use beside a running one, without swap space.
+func (m *Manager) FreeMemory(id string) (uint64, error) {
+	if err := oci.CheckID(id); err != nil {
+		return 0, err
+	}
+	pid, err := m.dir.RunningPid(id)
+	if err != nil {
+		return 0, err
+	}
+	return freeMemory(pid)
+}

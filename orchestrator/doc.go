@@ -39,6 +39,7 @@
 //	which slots a rollout replaces, and when    internal/rollout/slots.go
 //	which new tasks need no window              internal/snapshot/pace.go
 //	the size of a wave, and its second try      internal/rollout/waves.go
+//	when a task of a wave waits for memory      internal/rollout/memory.go
 //	when a rollout fails, and what follows      internal/rollout/failures.go
 //	when a dependency excuses a failure         internal/snapshot/excuse.go
 //	canaries; the job that an update waits for  internal/rollout/canary.go; internal/snapshot/gate.go

@@ -63,7 +63,7 @@ func startWaits(s *snapshot.Snapshot, t *snapshot.Task) (waits bool, next time.T
 		return true, at
 	}
 	awaitsServices := len(t.State.Awaits) > 0 && len(s.Held) > 0 // see view.DependsOnOthers
-	if awaitsServices || blocked(s, t) {
+	if awaitsServices || blocked(s, t) || rollout.AwaitsMemory(s, t) {
 		return true, time.Time{}
 	}
 	return waitsItsTurn(s, t)

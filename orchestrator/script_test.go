@@ -25,6 +25,8 @@ type script struct {
 	code     int32
 	stop     time.Duration // time from the order to stop until it ends
 
+	capacity int // reported once it is prepared
+
 	pid  int                  // reported while it starts, as in a stack
 	runs *condition.Condition // reported once it runs; may be nil
 

@@ -157,6 +157,8 @@ func (s *sim) step(t *api.Task) time.Duration {
 		status.State, status.Message = api.TaskStateReady, "prepared"
 		if b.script.reject != "" {
 			fail(api.TaskStateRejected, b.script.reject)
+		} else if b.script.capacity > 0 {
+			condition.Condition{Health: condition.Pending, Capacity: b.script.capacity}.Put(status)
 		}
 	case t.Status.State == api.TaskStateReady:
 		if t.DesiredState < api.TaskStateRunning {

@@ -30,7 +30,7 @@ const (
 	StepRun        StepKind = "run"        // it runs, and is meant to end
 	StepStart      StepKind = "start"      // its node prepares or starts it
 	StepStop       StepKind = "stop"       // it is replaced or surplus, and has not ended
-	StepRoom       StepKind = "room"       // no node has the memory or CPUs that it reserves
+	StepRoom       StepKind = "room"       // no node has the memory or CPUs that it reserves, or its wave waits for free memory
 	StepNode       StepKind = "node"       // it has no node for another reason
 	StepTurn       StepKind = "turn"       // it is prepared, and the rollout holds it back
 )

@@ -57,6 +57,7 @@ func (in Input) step(canaries *satl.Canaries) *satl.Step {
 // stepOf returns the step of a task, which is zero if nothing waits for the task.
 func (in Input) stepOf(t *api.Task, canaries *satl.Canaries) satl.Step {
 	state, own := t.Status.State, taskstate.Of(t)
+	heldBack := prepared(t) && in.Now.Sub(entered(t)) >= time.Second // most tasks pass through this state
 	switch {
 	case state > api.TaskStateRunning, liveness.Absent(t), in.Silent[t.ID]:
 		return satl.Step{}
@@ -78,7 +79,9 @@ func (in Input) stepOf(t *api.Task, canaries *satl.Canaries) satl.Step {
 		return satl.Step{Kind: satl.StepNode, Since: created(t)}
 	case state == api.TaskStatePreparing && condition.Of(t).Cause == condition.GettingImage:
 		return satl.Step{Kind: satl.StepImage, Since: created(t)}
-	case prepared(t) && in.Now.Sub(entered(t)) >= time.Second: // most tasks pass through this state
+	case heldBack && condition.Of(t).Capacity > 0:
+		return satl.Step{Kind: satl.StepRoom, Since: entered(t)}
+	case heldBack:
 		return satl.Step{Kind: satl.StepTurn, Since: entered(t)}
 	}
 	return satl.Step{Kind: satl.StepStart, Since: loop.Later(created(t), task.StartedAt(t))}

@@ -59,6 +59,10 @@ type Condition struct {
 	Untouched bool   `json:",omitzero"`  // it has ended, and its data is as it was before its start
 	Snapshots string `json:",omitempty"` // of its volumes from before its start, as VOLUME@NAME and separated by spaces
 
+	// Capacity is for how many tasks of its service its node has memory, by what the old ones use. It is only set while
+	// a task of a wave is READY. 0 means unknown.
+	Capacity int `json:",omitzero"`
+
 	// Lasted means that a task of a service that may complete has run for longer than facts.BriefRun.
 	Lasted bool `json:",omitzero"`
 

@@ -10,6 +10,7 @@ import (
 
 	"satld/internal/model/restart"
 	"satld/internal/model/rolloutstate"
+	"satld/internal/model/taskstate"
 	"satld/orchestrator/internal/cause"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/view"
@@ -24,7 +25,8 @@ func (r Replace) create(s *snapshot.Snapshot) Stop {
 	if t == nil {
 		t = s.Again(r.Old[0], r.Old[0].Slot.Key)
 	}
-	if len(r.Old) > 0 && r.overlaps() && len(t.State.Awaits) == 0 {
+	waits := len(t.State.Awaits) > 0 || t.State.Rollout.Pace == taskstate.InWave // for other services, or for memory
+	if len(r.Old) > 0 && r.overlaps() && !waits {
 		t.DesiredState = api.TaskStateRunning
 	}
 	stop := Stop{Cause: r.Cause}

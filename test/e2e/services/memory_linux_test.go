@@ -57,6 +57,24 @@ func TestNodeShortOfMemory(t *testing.T) {
 	}
 }
 
+func TestWaveFitsTheFreeMemory(t *testing.T) {
+	harness.Parallel(t)
+	memory := harness.NewMemory(t, "990M") // for 8 replicas of 100 MB, and one more
+	d := harness.Loaded(t)
+	d.Term()
+	d.Extra = append(d.Extra, memory.Flag())
+	d.Start()
+	d.ExpectSatl(0, "", "service create -d --no-resolve-image --preset production --name web --replicas 8 "+
+		"--health-http /health --health-port 80 app:1 /app -ballast 100 -delay 1s")
+	d.ContainersBySlot("web", 8)
+
+	d.ExpectSatl(0, "", "service update -d --no-resolve-image --image app:2 web")
+	d.AwaitUpdate(2*time.Minute, "web", "completed")
+	if tasks := d.Docker("service", "ps", "--no-trunc", "web"); strings.Contains(tasks, "Failed") || strings.Contains(tasks, "memory") {
+		t.Errorf("a task was killed:\n%s", tasks)
+	}
+}
+
 func TestContainersAreKilledBeforeSatld(t *testing.T) {
 	harness.Parallel(t)
 	d := harness.Loaded(t)

@@ -17,6 +17,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -49,6 +50,7 @@ func main() {
 	witness := flag.String("witness", "", "run the arguments as a command that stays connected to this unix socket")
 	release := flag.String("release", "", "the answer to /release")
 	hold := flag.String("hold", "", "keep a request for this URL open, and exit if it is refused")
+	megabytes := flag.Int("ballast", 0, "use this many MiB of memory")
 	flag.Parse()
 	if *witness != "" {
 		log.Fatal(witnessed(*witness, flag.Args()))
@@ -89,6 +91,8 @@ func main() {
 			log.Fatal(err)
 		}
 	}
+	ballast := bytes.Repeat([]byte{1}, *megabytes<<20)
+	defer runtime.KeepAlive(ballast)
 	time.Sleep(*delay)
 	if *workerCount > 0 {
 		if err := serveWithWorkers(*addr, host); err != nil {

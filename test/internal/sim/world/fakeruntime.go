@@ -4,6 +4,7 @@ package world
 
 import (
 	"context"
+	"errors"
 	"io"
 	"strconv"
 	"strings"
@@ -167,6 +168,7 @@ func (fakeRuntime) Logs(context.Context, string, jail.LogQuery, func(jail.LogLin
 }
 
 func (fakeRuntime) ResumeIfAbandoned(context.Context, string) (func(), error) { return func() {}, nil }
+func (fakeRuntime) FreeMemory(string) (uint64, error)                         { return 0, errors.ErrUnsupported }
 func (fakeRuntime) MemoryKills([]string) map[string]oom.Kills                 { return nil }
 func (fakeRuntime) FileLimitReached(context.Context, string) uint64           { return 0 }
 func (fakeRuntime) EnforcesLimits() bool                                      { return true }
