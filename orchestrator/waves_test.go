@@ -265,6 +265,42 @@ func TestOldTaskStaysUntilItsSuccessorListens(t *testing.T) {
 	}
 }
 
+func TestOldTaskWithoutAPortStaysUntilItsSuccessorListens(t *testing.T) {
+	unpublished := func(spec *api.ServiceSpec) { spec.Endpoint = nil }
+	worker := runsWith(condition.Condition{NoListener: true})
+	for name, c := range map[string]struct {
+		old, next func(*api.Task) script
+		after     time.Duration
+	}{
+		"it was always a worker": {worker, worker, presetWindow},
+		"it no longer listens":   {good, worker, task.ListenLimit + presetWindow},
+		"its probe passes":       {good, runsWith(condition.Condition{NoListener: true, Accepts: true}), presetWindow},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 1, func(s *sim) {
+				s.establish(presetSpec(2, inWaves, unpublished), byImage(map[string]func(*api.Task) script{"v1": c.old, "v2": c.next}))
+				s.image("v2")
+				if took, _ := s.measureRollout(updateCompletes); took < c.after || took > c.after+5*time.Second {
+					t.Errorf("it took %v, want %v", took, c.after)
+				}
+			})
+		})
+	}
+	simulate(t, 1, func(s *sim) {
+		s.establish(presetSpec(2, inWaves, unpublished), byImage(map[string]func(*api.Task) script{"v2": worker}))
+		s.image("v2")
+		for n := 1; n <= 2; n++ {
+			s.awaitNew(n)
+			slow := s.servingOf("v2")[n-1]
+			if time.Sleep(time.Minute); s.images("v1") != 3-n {
+				t.Fatalf("an old task was stopped:\n%s", s.dump())
+			}
+			s.reportCondition(slow, condition.Condition{})
+		}
+		s.expectEnd(presetWindow+time.Second, updateCompletes)
+	})
+}
+
 func TestSuccessorNamesTheOldTaskUntilThatHasEnded(t *testing.T) {
 	replaces := func(s *sim) string { return taskstate.Of(s.servingOf("v2")[0]).Rollout.Replaces }
 	simulate(t, 1, func(s *sim) {

@@ -17,6 +17,7 @@ func (t *Table) lookup(q query) (addrs []netip.Addr, known bool) {
 		addrs = t.serviceAddrs(&m)
 	case byTasks, byTasksAlias:
 		addrs = append(m.addrs(target.serves), m.addrs(target.listedUnready)...)
+		addrs = append(addrs, m.addrs(q.isStartingPeer)...)
 	case byContainer:
 		addrs = m.addrs(target.alive)
 	case byCanary, byCanaryAlias:
@@ -48,6 +49,15 @@ func (q query) isAsker(to target) bool {
 	return q.asker != nil && q.asker.ContainerID == to.ContainerID && to.alive()
 }
 
+// isStartingPeer reports whether a task of the asker's own service has yet to listen. It may have to find itself
+// among its peers first.
+func (q query) isStartingPeer(to target) bool { return q.fromService(to.record) && to.yetToListen() }
+
+// yetToListen reports whether a new task is only left out until it listens.
+func (to target) yetToListen() bool {
+	return to.choice.Reason == condition.ReasonPortClosed && to.choice.Closed.Extent == condition.AllPools && !to.at.Nameless
+}
+
 func (to target) alive() bool { return to.choice.Alive() }
 
 // runs reports whether the task has a process, and is no canary without traffic.
@@ -68,7 +78,7 @@ func (to target) fitCanary() bool {
 
 // listedUnready reports whether NotReadyNames lists a task that does not serve.
 func (to target) listedUnready() bool {
-	unready := to.choice.Reason == condition.ReasonStarting || to.choice.Broken()
+	unready := to.choice.Reason == condition.ReasonStarting || to.yetToListen() || to.choice.Broken()
 	return to.NotReadyNames && unready && to.stays() && !to.at.Nameless
 }
 

@@ -30,7 +30,8 @@ func (t *Table) serviceAddrs(m *matches) (addrs []netip.Addr) {
 		}
 		wantsUnready := !served || m.fromService(to.record)
 		kept := !served && to.hasPassed() && !to.Canary && t.serviceOf(to).KeepsName
-		listed := to.serves() || wantsUnready && to.listedUnready() || kept
+		findsItself := m.isAsker(to) && to.yetToListen()
+		listed := to.serves() || wantsUnready && to.listedUnready() || kept || findsItself
 		if listed && stable[at] == nil {
 			addrs = to.at.appendAddrs(addrs)
 		}

@@ -24,7 +24,7 @@ const (
 	StepDependency StepKind = "dependency" // it waits for other services
 	StepImage      StepKind = "image"      // its node gets its image
 	StepProbe      StepKind = "probe"      // it runs, and has yet to pass its probes
-	StepPort       StepKind = "port"       // it runs, and does not listen on a published port yet
+	StepPort       StepKind = "port"       // it runs, and does not listen yet
 	StepWatch      StepKind = "watch"      // it serves, and must do so for the monitor time
 	StepConfirm    StepKind = "confirm"    // it serves, and must pass its probe once more
 	StepRun        StepKind = "run"        // it runs, and is meant to end

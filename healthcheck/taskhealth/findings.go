@@ -84,7 +84,7 @@ type Evidence struct {
 	LostPort   uint16           `json:",omitempty"` // the checks miss it; later ones could not know that it was open
 }
 
-// Knowledge is what is known about the sockets behind a task's published ports.
+// Knowledge is what is known about a task's sockets, chiefly those behind its published ports.
 type Knowledge int
 
 // The states of that knowledge.
@@ -92,4 +92,5 @@ const (
 	SocketsUnseen     Knowledge = iota // none has been seen in this run, and it is too early to report that
 	SocketsCompared                    // Closed has the result
 	SocketsUnreadable                  // they cannot be told from those of others
+	SocketsOpen                        // it has no published port, and has listened on another
 )

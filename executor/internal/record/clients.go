@@ -38,11 +38,13 @@ func (r Record) ClosedPools() (closed condition.Closed) {
 	if !r.Rules().Traffic.WatchesSockets || r.TaskID == "" {
 		return closed
 	}
-	if closed = r.Closed.Set(); r.Sockets == taskhealth.SocketsUnseen && r.HasUnprobedPort() {
+	unseen := r.Sockets == taskhealth.SocketsUnseen
+	if closed = r.Closed.Set(); unseen && r.HasUnprobedPort() {
 		closed.Extent = condition.AllPorts
 	}
+	noSignOfServer := unseen && len(r.Ports) == 0 && !r.Accepts
 	// Other tasks keep their service's name: a member may need it to join, and open its port only then.
-	if closed.Extent == condition.AllPorts && r.AwaitsProof() && r.Replaces != "" {
+	if (closed.Extent == condition.AllPorts || noSignOfServer) && r.AwaitsProof() && r.Replaces != "" {
 		closed.Extent = condition.AllPools
 	}
 	return closed

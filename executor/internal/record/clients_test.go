@@ -40,8 +40,11 @@ func TestClosedPools(t *testing.T) {
 		changes changes
 		closed  condition.Extent
 	}{
-		"no probe and no port":    {},
-		"a probe":                 {changes: changes{probedAt("80")}},
+		"no probe and no port":    {closed: condition.AllPools},
+		"it has listened":         {changes: changes{func(r *Record) { r.Sockets = taskhealth.SocketsOpen }}},
+		"a proven worker":         {changes: changes{func(r *Record) { r.InRollout = false }}},
+		"without a predecessor":   {changes: changes{func(r *Record) { r.Replaces = "" }}},
+		"a probe":                 {changes: changes{probedAt("80"), func(r *Record) { r.Accepts = true }}},
 		"a probe of its port":     {changes: changes{published, probedAt("80")}},
 		"a port not seen yet":     {changes: changes{published, probedAt("81")}, closed: condition.AllPools},
 		"an open port":            {changes: changes{published, open}},

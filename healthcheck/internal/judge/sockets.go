@@ -116,11 +116,12 @@ func (s *step) setClosed(closed *condition.Ports) {
 // awaitListener keeps NoListener set until the task listens.
 func (s *step) awaitListener(sight taskhealth.Sight) {
 	if sight.Reading == taskhealth.Unknown {
+		s.evidence.Sockets = taskhealth.SocketsUnreadable
 		return
 	}
 	w, listens := &s.sockets, false
 	if w.reachable, listens = listening.Reachable(sight.Servers, w.reachable); listens {
-		s.evidence.NoListener = false
+		s.evidence.NoListener, s.evidence.Sockets = false, taskhealth.SocketsOpen
 		return
 	}
 	if sight.Reading == taskhealth.Read && len(w.reachable) == 0 {

@@ -271,6 +271,9 @@ func (r Replace) window(s *snapshot.Snapshot) (window time.Duration, watched boo
 	const share = 10 // so that a long update delay does not use up the deadline of a drain
 	switch r.Cause.Rules().Window {
 	case cause.RolloutWindow:
+		if r.Next.AwaitsListener() {
+			return max(s.Window(), task.ListenLimit), true
+		}
 		return s.Window(), !r.Next.FollowsProof(r.Old)
 	case cause.DrainWindow:
 		return min(s.Updates.Window, view.DrainLimit(r.Old[0].Node)/share), true

@@ -117,3 +117,20 @@ func (t *Task) AwaitsPort() bool {
 	ports := condition.Of(t.Task).Ports
 	return ports != nil && !ports.Some && t.LacksPortOf(t.Slot.Live.Without(t))
 }
+
+// AwaitsListener reports whether a new task without a probe or a published port does not listen yet, while its
+// predecessor does. The release may no longer be meant to, so that only prolongs the window of its first task.
+func (t *Task) AwaitsListener() bool {
+	c := condition.Of(t.Task)
+	if t.State.Rollout.Replaces == "" || !t.Unproven() || !c.NoListener || c.Accepts {
+		return false
+	}
+	listens := func(o *Task) bool { return o.Reported == Serving && o.WasServer() && !hasNoClients(o) }
+	if !t.Slot.Live.Without(t).Any(listens) {
+		return false
+	}
+	return !slices.ContainsFunc(t.s.Progress(), func(p *Progress) bool {
+		// One that has just been restarted has yet to listen too.
+		return t.s.began(p) && p.New.State.Rollout.Proven() && p.New.State.Rollout.Replaces != "" && condition.Of(p.New.Task).NoListener
+	})
+}

@@ -4,6 +4,7 @@ package services
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -52,6 +53,42 @@ func TestTrafficSwitchesAndKeepsTheWayBack(t *testing.T) {
 	d.AwaitUpdate(2*time.Minute, "web", "rollback_completed")
 	if now := d.ContainersBySlot("web", 1)[1]; now != old {
 		t.Errorf("%s serves instead of the old task %s", now, old)
+	}
+}
+
+func TestNameLeadsToAServerWithoutAProbeOnceItListens(t *testing.T) {
+	harness.Parallel(t)
+	d := harness.Loaded(t)
+	d.Docker("network", "create", "-d", "overlay", "--attachable", "back")
+	const create = "service create -d --no-resolve-image --preset production --network back --replicas 2 --name "
+	d.ExpectSatl(0, "", create+"web app:1 /app -delay 4s")
+	d.ExpectSatl(0, "", create+fmt.Sprintf("published -p %d:80 app:1 /app -delay 4s", d.Port(0)))
+	services := []string{"web", "published"}
+	for _, name := range services {
+		for _, id := range d.ContainersBySlot(name, 2) {
+			harness.Eventually(t, time.Minute, "the old task listens", func() bool {
+				_, _, err := d.Try("exec", id, "/app", "-probe", "http://localhost/")
+				return err == nil
+			})
+		}
+	}
+	d.Docker("run", "-d", "--name", "client", "--network", "back", "app:1", "sh", "-c",
+		"while sleep 0.2; do for name in web published; do echo $name $(/app -probe http://$name/); done; done")
+	harness.Eventually(t, time.Minute, "both answer", func() bool {
+		return strings.Count(d.Docker("logs", "--tail", "10", "client"), "200 OK") == 10
+	})
+	before := len(d.Docker("logs", "client"))
+
+	for _, name := range services {
+		d.ExpectSatl(0, "", "service update -d --no-resolve-image --image app:2 "+name)
+	}
+	for _, name := range services {
+		d.AwaitUpdate(2*time.Minute, name, "completed")
+	}
+	answers := strings.Split(strings.TrimSpace(d.Docker("logs", "client")[before:]), "\n")
+	failed := slices.DeleteFunc(slices.Clone(answers), func(line string) bool { return strings.HasSuffix(line, "200 OK") })
+	if t.Logf("%d requests", len(answers)); len(failed) > 0 {
+		t.Errorf("%d requests have failed:\n%s", len(failed), strings.Join(failed, "\n"))
 	}
 }
 
