@@ -96,6 +96,7 @@ func testRedeployWithRelease(t *testing.T, release string) {
 	file, starts := filepath.Join(old.Dir, "compose.yaml"), filepath.Join(data, "starts")
 	run := func(client string, manager *harness.Daemon, command string) (started string) {
 		t.Helper()
+		harness.Eventually(t, time.Minute, "both managers have the last write", func() bool { return projectVersions(old) == projectVersions(today) })
 		harness.WriteFile(t, starts, "")
 		out, stderr, err := manager.Client(filepath.Join(client, "satl"), nil, strings.Fields(command)...)
 		noted, readErr := os.ReadFile(filepath.Clean(starts))
@@ -143,6 +144,15 @@ func testRedeployWithRelease(t *testing.T, release string) {
 		return err == nil
 	})
 	repeat()
+}
+
+// projectVersions returns the versions of the project's services in a manager's store.
+func projectVersions(manager *harness.Daemon) string {
+	ids := sortedFields(manager.Docker("service", "ls", "-q"))
+	if len(ids) == 0 {
+		return ""
+	}
+	return manager.Docker(append([]string{"service", "inspect", "--format", "{{.Version.Index}}"}, ids...)...)
 }
 
 func sortedFields(text string) []string { return slices.Sorted(slices.Values(strings.Fields(text))) }
