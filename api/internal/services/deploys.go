@@ -60,7 +60,7 @@ func (h *Handler) inspectDeploy(w http.ResponseWriter, r *http.Request) (err err
 }
 
 // currentDeploy returns a deploy, and counts it as superseded as soon as another command has overtaken it. The leader records
-// that up to seconds later. Until then, a client would take a stopped service for one whose update has succeeded.
+// that up to seconds later. A client must not report another outcome meanwhile.
 func currentDeploy(tx store.ReadTx, stack, id string) (*deploys.Deploy, error) {
 	d, err := deploys.Get(tx, stack, id)
 	if err != nil || !d.Running() {

@@ -213,7 +213,7 @@ func TestStopFailsAWaitingUpdate(t *testing.T) {
 			p.AwaitTask(time.Minute, "shop_web", "the new version starts", func(x harness.Task) bool { return x.Status.State == "starting" })
 			p.ExpectSatl(0, "", command)
 			harness.Eventually(t, time.Minute, "the deploy fails after "+command, func() bool {
-				return strings.Contains(out.String(), "the deploy has failed: service shop_web was stopped")
+				return strings.Contains(out.String(), "the deploy has failed") && strings.Contains(out.String(), "was stopped")
 			})
 			stop()
 			p.ExpectSatl(0, "", p.compose("down"))

@@ -35,6 +35,11 @@ type Service struct {
 	repeated  bool // they have exited, and start again
 }
 
+// WasStopped reports whether the deployed service is stopped or scaled to 0, although the plan has it run.
+func (s *Service) WasStopped(now swarm.Service) bool {
+	return facts.OfRequest(&now.Spec).Stopped && !facts.OfRequest(&s.declared).Stopped
+}
+
 func (p *Plan) planServices(ctx context.Context, specs []swarm.ServiceSpec, stack Stack) error {
 	deployed, err := p.daemon.ServiceList(ctx, swarm.ServiceListOptions{Filters: Filter(p.name)})
 	if err != nil {

@@ -231,6 +231,10 @@ func (w *deployWatch) judge(ctx context.Context, s *watched) (err error) {
 		switch {
 		case err != nil && !errdefs.IsInvalidArgument(err):
 			return err
+		case len(preview.Changes) > 0 && s.planned.WasStopped(service):
+			// Or else 0 of 0 tasks would count as a success.
+			s.Outcome = progress.Outcome{Result: satl.ResultFailed, Text: "it was stopped, or scaled to 0", Whole: true}
+			return nil
 		case preview.Restarts && len(preview.Changes) > 0:
 			if w.rollbackHasBegun(ctx, s) {
 				return nil
