@@ -83,7 +83,7 @@ func (c *Change) warn(warnings ...[]string) {
 
 // Complete fills in the defaults of a spec, and checks it by itself. That part of admission works on any node.
 func (k *Checker) Complete(spec *swarm.ServiceSpec, current *api.Service) (Result, error) {
-	ofDefaults := k.ApplyPreset(spec, current)
+	ofDefaults := k.derive(spec, current)
 	result, err := Spec(spec, k.Images)
 	result.Warnings = append(result.Warnings, ofDefaults...)
 	return result, err

@@ -23,7 +23,7 @@ func Declare(spec *swarm.ServiceSpec) {
 	record := facts.OfRequest(spec)
 	spec.Labels, spec.TaskTemplate.ContainerSpec.Labels = maps.Clone(spec.Labels), maps.Clone(spec.TaskTemplate.ContainerSpec.Labels)
 	removeTimes(spec.TaskTemplate.ContainerSpec, record.Unset)
-	for _, d := range presetDefaults {
+	for _, d := range derivedSettings {
 		if record.Filled.Has(d.name) {
 			d.remove(spec)
 		}

@@ -152,7 +152,7 @@ func TestStartFirstReturnsUnlessStopFirstWasChosen(t *testing.T) {
 		shown.UpdateConfig.Order = chosen
 		service, shown = storeWithPreset(t, shown, service, production)
 		shown.TaskTemplate.ContainerSpec.Mounts = nil
-		warnings := presetTarget{ServiceSpec: shown, current: service}.apply()
+		warnings := derivation{ServiceSpec: shown, current: service}.apply()
 		warned := strings.Contains(strings.Join(warnings, "\n"), "order to start-first")
 		if want := chosen == ""; startsFirst(shown.UpdateConfig) != want || warned != want {
 			t.Errorf("chosen %q: order %s, warnings %q", chosen, shown.UpdateConfig.Order, warnings)

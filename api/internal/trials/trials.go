@@ -102,8 +102,7 @@ func (h *Handler) probesOf(svc *api.Service, changed *swarm.ServiceSpec) (spec h
 	stored := svc.Spec
 	if changed != nil {
 		changed.Name = cmp.Or(changed.Name, stored.Annotations.Name)
-		h.Admit.ApplyPreset(changed, svc)
-		admitted, err := admit.Spec(changed, h.Admit.Images)
+		admitted, err := h.Admit.Complete(changed, svc)
 		if err != nil {
 			return spec, nil, err
 		}

@@ -20,32 +20,32 @@ const (
 	labelStartLimit   = healthcheck.LabelPrefix + "start-limit"
 	labelReplaceAfter = healthcheck.LabelPrefix + "replace-after"
 
-	// presetMonitor is enough for two failed probes of a published service.
-	presetMonitor = 15 * time.Second
+	// derivedMonitor is enough for two failed probes of a published service.
+	derivedMonitor = 15 * time.Second
 )
 
-// presetDefault is a setting that the preset fills in.
-type presetDefault struct {
+// derivedSetting is a setting that satld chooses unless the user has.
+type derivedSetting struct {
 	name    policy.Settings
-	applies func(presetTarget) bool
+	applies func(derivation) bool
 	setting
 }
 
-// presetDefaults is the table of docs/reference/health/preset.md.
-var presetDefaults = []presetDefault{
+// derivedSettings is the table of docs/reference/health/preset.md.
+var derivedSettings = []derivedSetting{
 	{policy.Eject, clusterAllows(healthcheck.LabelEject), serviceLabel(healthcheck.LabelEject, "true")},
-	{policy.NameVIP, presetTarget.wantsVirtualIP, serviceLabel(swarmspec.LabelNameVIP, "true")},
+	{policy.NameVIP, derivation.wantsVirtualIP, serviceLabel(swarmspec.LabelNameVIP, "true")},
 	{policy.MaxDelay, always, serviceLabel(restart.LabelMaxDelay, "1m")},
-	{policy.UpdateOrder, presetTarget.mayOverlap, choice(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).Order }, swarm.UpdateOrderStartFirst, swarm.UpdateOrderStopFirst)},
+	{policy.UpdateOrder, derivation.mayOverlap, choice(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).Order }, swarm.UpdateOrderStartFirst, swarm.UpdateOrderStopFirst)},
 	{policy.FailureAction, always, choice(func(s *swarm.ServiceSpec) *string { return &rollout(&s.UpdateConfig).FailureAction }, swarm.UpdateFailureActionRollback, swarm.UpdateFailureActionPause)},
-	{policy.UpdateMonitor, always, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.UpdateConfig).Monitor }, presetMonitor)},
-	{policy.RollbackOrder, presetTarget.updatesStartFirst, choice(func(s *swarm.ServiceSpec) *string { return &rollout(&s.RollbackConfig).Order }, swarm.UpdateOrderStartFirst, swarm.UpdateOrderStopFirst)},
-	{policy.RollbackMonitor, presetTarget.updatesStartFirst, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.RollbackConfig).Monitor }, presetMonitor)},
-	{policy.Inherit, presetTarget.lacksProbe, probeLabel(healthcheck.LabelInherit, "auto")},
-	{policy.Recovery, presetTarget.recoversData, probeLabel(labelStartLimit, policy.RecoveryLimit)},
-	{policy.StartLimit, presetTarget.replacesByCount, probeLabel(labelStartLimit, "5m")},
-	{policy.ReadyStartLimit, presetTarget.hasOnlyReadiness, probeLabel(healthcheck.ReadyPrefix+"start-limit", "5m")},
-	{policy.ReplaceAfter, presetTarget.isSoleWithData, probeLabel(labelReplaceAfter, "5m")},
+	{policy.UpdateMonitor, always, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.UpdateConfig).Monitor }, derivedMonitor)},
+	{policy.RollbackOrder, derivation.updatesStartFirst, choice(func(s *swarm.ServiceSpec) *string { return &rollout(&s.RollbackConfig).Order }, swarm.UpdateOrderStartFirst, swarm.UpdateOrderStopFirst)},
+	{policy.RollbackMonitor, derivation.updatesStartFirst, field(func(s *swarm.ServiceSpec) *time.Duration { return &rollout(&s.RollbackConfig).Monitor }, derivedMonitor)},
+	{policy.Inherit, derivation.lacksProbe, probeLabel(healthcheck.LabelInherit, "auto")},
+	{policy.Recovery, derivation.recoversData, probeLabel(labelStartLimit, policy.RecoveryLimit)},
+	{policy.StartLimit, derivation.replacesByCount, probeLabel(labelStartLimit, "5m")},
+	{policy.ReadyStartLimit, derivation.hasOnlyReadiness, probeLabel(healthcheck.ReadyPrefix+"start-limit", "5m")},
+	{policy.ReplaceAfter, derivation.isSoleWithData, probeLabel(labelReplaceAfter, "5m")},
 }
 
 // setting is one value in a spec.
@@ -124,13 +124,13 @@ func label(of func(*swarm.ServiceSpec) *map[string]string, name, value string, v
 	return setting{fill: fill, remove: remove}
 }
 
-func always(presetTarget) bool { return true }
+func always(derivation) bool { return true }
 
-func clusterAllows(label string) func(presetTarget) bool {
-	return func(t presetTarget) bool { return t.cluster[label] != "false" }
+func clusterAllows(label string) func(derivation) bool {
+	return func(t derivation) bool { return t.cluster[label] != "false" }
 }
 
-func (t presetTarget) wantsVirtualIP() bool {
+func (t derivation) wantsVirtualIP() bool {
 	if t.onHost || t.EndpointSpec != nil && t.EndpointSpec.Mode == swarm.ResolutionModeDNSRR {
 		return false
 	}
@@ -142,16 +142,16 @@ func (t presetTarget) wantsVirtualIP() bool {
 	return clusterAllows(swarmspec.LabelNameVIP)(t)
 }
 
-func (t presetTarget) description() traits.Description {
+func (t derivation) description() traits.Description {
 	return traits.Describe(traits.FromRequest(t.ServiceSpec), traits.Seen{HostNetwork: t.onHost})
 }
 
-func (t presetTarget) mayOverlap() bool { return t.description().Overlap == traits.Freely }
+func (t derivation) mayOverlap() bool { return t.description().Overlap == traits.Freely }
 
-func (t presetTarget) updatesStartFirst() bool { return startsFirst(t.UpdateConfig) }
+func (t derivation) updatesStartFirst() bool { return startsFirst(t.UpdateConfig) }
 
 // lacksProbe reports whether the spec says nothing about a probe, not even that it wants none.
-func (t presetTarget) lacksProbe() bool {
+func (t derivation) lacksProbe() bool {
 	c := t.TaskTemplate.ContainerSpec
 	if c.Healthcheck != nil && len(c.Healthcheck.Test) > 0 || c.Labels[healthcheck.LabelPrefix+"profile"] != "" {
 		return false
@@ -161,19 +161,19 @@ func (t presetTarget) lacksProbe() bool {
 }
 
 // replacesByCount reports whether a few failures of the probe replace a task. The other profiles are patient by themselves.
-func (t presetTarget) replacesByCount() bool {
+func (t derivation) replacesByCount() bool {
 	p, _ := healthcheck.Resolve(probeSpec(t.ServiceSpec)) // admitHealth reports an error
 	byCount := p.Settings.Profile == healthcheck.Docker || p.Settings.Profile == healthcheck.Gate
 	return p.ReplaceAfter > 0 && byCount
 }
 
-func (t presetTarget) hasOnlyReadiness() bool {
+func (t derivation) hasOnlyReadiness() bool {
 	p, _ := healthcheck.Resolve(probeSpec(t.ServiceSpec)) // admitHealth reports an error
 	return p.Settings.Readiness
 }
 
 // recoversData reports whether a start may include the recovery from a crash. No database is updated start-first.
-func (t presetTarget) recoversData() bool {
+func (t derivation) recoversData() bool {
 	_, writes := t.description().Written()
 	if !writes || !t.replacesByCount() {
 		return false
@@ -183,7 +183,7 @@ func (t presetTarget) recoversData() bool {
 	return recovered || !t.updatesStartFirst()
 }
 
-func (t presetTarget) isSoleWithData() bool {
+func (t derivation) isSoleWithData() bool {
 	if !t.recoversData() || t.Mode.Global != nil {
 		return false
 	}
@@ -198,13 +198,13 @@ func (t presetTarget) isSoleWithData() bool {
 }
 
 // keepsMounts reports whether an update is neither forced, nor adds or removes a mount.
-func (t presetTarget) keepsMounts() bool {
+func (t derivation) keepsMounts() bool {
 	old := t.current.Spec.Task
 	return old.ForceUpdate == t.TaskTemplate.ForceUpdate && len(old.GetContainer().Mounts) == len(t.TaskTemplate.ContainerSpec.Mounts)
 }
 
 // keepsProbeLabels reports whether the tasks have the same health labels as before the update.
-func (t presetTarget) keepsProbeLabels() bool {
+func (t derivation) keepsProbeLabels() bool {
 	ofProbe := func(labels map[string]string) map[string]string {
 		labels = maps.Clone(labels)
 		maps.DeleteFunc(labels, func(name, _ string) bool { return !strings.HasPrefix(name, healthcheck.LabelPrefix) })

@@ -32,7 +32,7 @@ func presetSpec(t *testing.T, container, service string) *swarm.ServiceSpec {
 // storeWithPreset admits a spec in a cluster with these labels, and returns the service and what a client then sees.
 func storeWithPreset(t *testing.T, spec *swarm.ServiceSpec, current *api.Service, cluster map[string]string) (*api.Service, *swarm.ServiceSpec) {
 	t.Helper()
-	presetTarget{ServiceSpec: spec, current: current, cluster: cluster}.apply()
+	derivation{ServiceSpec: spec, current: current, cluster: cluster}.apply()
 	if _, err := Spec(spec, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -117,7 +117,7 @@ func TestPresetFollowsUpdates(t *testing.T) {
 
 func TestPresetSaysWhenItDropsStartFirst(t *testing.T) {
 	service, shown := storeWithPreset(t, presetSpec(t, presetProbe, ""), nil, production)
-	warnings := presetTarget{ServiceSpec: shown, current: service, onHost: true}.apply()
+	warnings := derivation{ServiceSpec: shown, current: service, onHost: true}.apply()
 	if len(warnings) != 1 || !strings.Contains(warnings[0], "changes its order to stop-first") {
 		t.Errorf("warnings %q", warnings)
 	}

@@ -23,18 +23,18 @@ import (
 	"satld/internal/store/storepeek"
 )
 
-// presetTarget is a spec, with what else decides about its defaults.
-type presetTarget struct {
+// derivation is a spec, with all else that decides about its policy.
+type derivation struct {
 	*swarm.ServiceSpec
 	current *api.Service      // nil at creation
 	cluster map[string]string // its labels
 	onHost  bool              // its tasks are in the host's network
 }
 
-// ApplyPreset derives the policy of a service, and writes it into the spec that is about to be stored. Declare is its
+// derive finds the policy of a service, and writes it into the spec that is about to be stored. Declare is its
 // inverse. It also settles the service's facts.Record. current is the service to update, nil at creation.
-func (k *Checker) ApplyPreset(spec *swarm.ServiceSpec, current *api.Service) (warnings []string) {
-	t := presetTarget{ServiceSpec: spec, current: current, cluster: k.clusterLabels()}
+func (k *Checker) derive(spec *swarm.ServiceSpec, current *api.Service) (warnings []string) {
+	t := derivation{ServiceSpec: spec, current: current, cluster: k.clusterLabels()}
 	if t.wanted() {
 		t.onHost = slices.ContainsFunc(taskNetworks(spec), func(at swarm.NetworkAttachmentConfig) bool { return k.isHostNetwork(at.Target) })
 	}
@@ -53,7 +53,7 @@ func (k *Checker) clusterLabels() (labels map[string]string) {
 }
 
 // wanted reports whether the service has the preset. One that has got it from the cluster keeps it.
-func (t presetTarget) wanted() bool {
+func (t derivation) wanted() bool {
 	if named := t.Labels[policy.Label]; named != "" {
 		return named == policy.Production
 	}
@@ -61,9 +61,9 @@ func (t presetTarget) wanted() bool {
 }
 
 // hadPreset reports whether the stored spec has all defaults of the preset.
-func (t presetTarget) hadPreset() bool { return policy.Of(t.storedLabels()).Level == policy.Full }
+func (t derivation) hadPreset() bool { return policy.Of(t.storedLabels()).Level == policy.Full }
 
-func (t presetTarget) apply() (warnings []string) {
+func (t derivation) apply() (warnings []string) {
 	if t.TaskTemplate.ContainerSpec == nil {
 		return nil // admitRuntime refuses it
 	}
@@ -104,7 +104,7 @@ func (t presetTarget) apply() (warnings []string) {
 }
 
 // asksOneByOne reports whether a parallelism of 1 may be the user's. Docker's clients also send that value for an unset one.
-func (t presetTarget) asksOneByOne() bool {
+func (t derivation) asksOneByOne() bool {
 	if echoed := facts.Unchosen(t.Labels) != 0; !echoed {
 		return facts.HasParallelismOne(t.ServiceSpec) && !facts.DeniesOneByOne(t.ServiceSpec)
 	}
@@ -135,7 +135,7 @@ func shortenTimes(spec *swarm.ServiceSpec) (shortened policy.Settings) {
 }
 
 // storedLabels returns the labels of the service to update, or nil.
-func (t presetTarget) storedLabels() map[string]string {
+func (t derivation) storedLabels() map[string]string {
 	if t.current == nil {
 		return nil
 	}
@@ -143,7 +143,7 @@ func (t presetTarget) storedLabels() map[string]string {
 }
 
 // storedSpec returns the spec of the service to update, or nil.
-func (t presetTarget) storedSpec() *api.ServiceSpec {
+func (t derivation) storedSpec() *api.ServiceSpec {
 	if t.current == nil {
 		return nil
 	}
@@ -151,7 +151,7 @@ func (t presetTarget) storedSpec() *api.ServiceSpec {
 }
 
 // unsetChoices returns the unset settings for which the store has Docker's defaults.
-func (t presetTarget) unsetChoices() (unset policy.Settings) {
+func (t derivation) unsetChoices() (unset policy.Settings) {
 	if u := t.UpdateConfig; u != nil && u.Order == "" {
 		unset |= policy.UpdateOrder
 	}
@@ -165,8 +165,8 @@ func (t presetTarget) unsetChoices() (unset policy.Settings) {
 }
 
 // fill writes the defaults that apply, and returns them. Those of the tasks need complete.
-func (t presetTarget) fill(complete bool) (filled policy.Settings) {
-	for _, d := range presetDefaults {
+func (t derivation) fill(complete bool) (filled policy.Settings) {
+	for _, d := range derivedSettings {
 		if d.ofTasks && !complete {
 			continue
 		}
@@ -179,7 +179,7 @@ func (t presetTarget) fill(complete bool) (filled policy.Settings) {
 
 // mayReplaceTasks reports whether the preset may change the tasks' template. The cluster's preset restarts nothing,
 // so it waits for an update that replaces the tasks anyway.
-func (t presetTarget) mayReplaceTasks() bool {
+func (t derivation) mayReplaceTasks() bool {
 	if t.current == nil || policy.Of(t.Labels).Level == policy.Full || t.hadPreset() {
 		return true
 	}
@@ -195,7 +195,7 @@ func (t presetTarget) mayReplaceTasks() bool {
 }
 
 // overruled warns of Docker's defaults in the spec. Clients fill these in, so the user may not have chosen them.
-func (t presetTarget) overruled() []string {
+func (t derivation) overruled() []string {
 	var changes []remedy.Change
 	if t.mayOverlap() && !startsFirst(t.UpdateConfig) {
 		changes = append(changes, startFirst)
