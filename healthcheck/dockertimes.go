@@ -42,7 +42,17 @@ func (spec Spec) dockerTimes(s Settings, l labelled) judge.DockerTimes {
 	}
 	// With a start period, Docker also probes after 5 s. The other kinds of probes are not Docker's.
 	if spec.Guesses.Compose && d.StartPeriod == 0 && s.Kind == Exec && !s.fixedStart() {
-		d.First = min(d.Interval, cmp.Or(s.StartLimit, maxDockerFirst), maxDockerFirst)
+		first := d.Interval
+		if spec.hasOwnInterval() {
+			first = s.Interval
+		}
+		d.First = min(first, cmp.Or(s.StartLimit, maxDockerFirst), maxDockerFirst)
 	}
 	return d
+}
+
+// hasOwnInterval reports whether the interval is known to be the user's. That of a published service may be a default.
+func (spec Spec) hasOwnInterval() bool {
+	inherits := spec.Labels[LabelInherit] != "" // the spec may have got it from the image, or from the defaults for that
+	return spec.TargetPort == 0 && !spec.Guesses.Interval && !inherits
 }

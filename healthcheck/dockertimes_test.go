@@ -91,6 +91,7 @@ func deployedAs(way string, hc container.HealthConfig, port uint16) (Policy, err
 	if spec.Guesses.Tightened && spec.Healthcheck.StartPeriod == 0 {
 		spec.Labels[labelStartLimit], spec.Guesses.StartLimit = "5m", true
 	}
+	spec.Guesses.Interval = spec.Guesses.Tightened && port == 0 && spec.Healthcheck.Interval == 0
 	if spec.Guesses.Tightened || port != 0 {
 		spec.Healthcheck, _ = TightenSpec(spec.Healthcheck, spec.Labels)
 	}
@@ -181,6 +182,8 @@ func TestFirstPassWithoutAListener(t *testing.T) {
 		"Docker's interval":        {"compose", container.HealthConfig{}, 30 * sec},
 		"its own interval":         {"compose", container.HealthConfig{Interval: 20 * sec}, 20 * sec},
 		"with all rules":           {"compose, preset", container.HealthConfig{Interval: 20 * sec}, 20 * sec},
+		"the same as satld's":      {"compose, preset", container.HealthConfig{Interval: 5 * sec}, 5 * sec},
+		"satld's interval":         {"compose, preset", container.HealthConfig{}, 30 * sec},
 		"the image's interval":     {"compose, image", container.HealthConfig{Interval: 20 * sec}, 20 * sec},
 		"a short interval":         {"compose", container.HealthConfig{Interval: 2 * sec}, 2 * sec},
 		"a long interval":          {"compose", container.HealthConfig{Interval: time.Hour}, time.Minute},

@@ -15,6 +15,7 @@ import (
 type Set struct {
 	Times        bool       `json:",omitempty"` // those that were unset stand for Docker's defaults
 	Tightened    bool       `json:",omitempty"` // they were shortened even if the service publishes no port
+	Interval     bool       `json:",omitempty"` // it is known to be one of these
 	StartLimit   bool       `json:",omitempty"`
 	ReplaceAfter bool       `json:",omitempty"`
 	Probe        policy.Fit `json:",omitempty"`
@@ -32,6 +33,7 @@ func In(labels map[string]string) Set {
 	return Set{
 		Times:        p.Probe.ShortTimes || facts.DockerTimes(labels),
 		Tightened:    p.Probe.ShortTimes,
+		Interval:     facts.Unset(labels).Has(policy.Interval),
 		StartLimit:   p.Derived.Has(policy.StartLimit | policy.Recovery),
 		ReplaceAfter: p.Derived.Has(policy.ReplaceAfter),
 		Probe:        policy.FitIn(labels),
