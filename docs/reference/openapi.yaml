@@ -3618,13 +3618,13 @@ components:
         - `dependency`: it waits for other services
         - `image`: its node gets its image
         - `probe`: it runs, and has yet to pass its probes
-        - `port`: it runs, and does not listen on a published port yet
+        - `port`: it runs, and does not listen yet
         - `watch`: it serves, and must do so for the monitor time
         - `confirm`: it serves, and must pass its probe once more
         - `run`: it runs, and is meant to end
         - `start`: its node prepares or starts it
         - `stop`: it is replaced or surplus, and has not ended
-        - `room`: no node has the memory or CPUs that it reserves
+        - `room`: no node has the memory or CPUs that it reserves, or its wave waits for free memory
         - `node`: it has no node for another reason
         - `turn`: it is prepared, and the rollout holds it back
       enum: [restart, dependency, image, probe, port, watch, confirm, run, start, stop, room, node, turn]
