@@ -48,6 +48,24 @@ func TestPresetFlags(t *testing.T) {
 	}
 }
 
+// Docker's CLI sends the whole spec back, and would fill missing settings for updates with its own defaults.
+func TestDockerCLIChoosesOnlyItsFlags(t *testing.T) {
+	harness.Parallel(t)
+	d := harness.Loaded(t)
+	d.Docker("service", "create", "-d", "--no-resolve-image", "--name", "web", "--label", "satl.preset=production", "--replicas", "2", "app:1")
+	d.Docker("service", "update", "-d", "--no-resolve-image", "--update-delay", "1s", "web")
+	d.Docker("service", "update", "-d", "--no-resolve-image", "--update-monitor", "15s", "web") // the value that satld has derived
+	for _, command := range []string{"service inspect --pretty web", "health explain web"} {
+		out, _ := d.Satl(strings.Fields(command)...)
+		words := strings.Join(strings.FieldsFunc(out, func(r rune) bool { return strings.ContainsRune(" \t\n:()", r) }), " ")
+		for _, want := range []string{"update-order start-first policy", "update-failure-action rollback policy", "update-monitor 15s spec", "update-parallelism 1 default"} {
+			if !strings.Contains(words, want) {
+				t.Errorf("%s lacks %q:\n%s", command, want, out)
+			}
+		}
+	}
+}
+
 func TestPresetOverlapsNoBot(t *testing.T) {
 	harness.Parallel(t)
 	d := harness.Loaded(t)
