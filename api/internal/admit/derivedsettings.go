@@ -20,6 +20,8 @@ const (
 	labelStartLimit   = healthcheck.LabelPrefix + "start-limit"
 	labelReplaceAfter = healthcheck.LabelPrefix + "replace-after"
 
+	labelReadyStartLimit = "satl.ready.start-limit"
+
 	// derivedMonitor is enough for two failed probes of a published service.
 	derivedMonitor = 15 * time.Second
 )
@@ -44,7 +46,7 @@ var derivedSettings = []derivedSetting{
 	{policy.Inherit, derivation.lacksProbe, probeLabel(healthcheck.LabelInherit, "auto")},
 	{policy.Recovery, derivation.recoversData, probeLabel(labelStartLimit, policy.RecoveryLimit)},
 	{policy.StartLimit, derivation.replacesByCount, probeLabel(labelStartLimit, "5m")},
-	{policy.ReadyStartLimit, derivation.hasOnlyReadiness, probeLabel(healthcheck.ReadyPrefix+"start-limit", "5m")},
+	{policy.ReadyStartLimit, derivation.hasOnlyReadiness, probeLabel(labelReadyStartLimit, "5m")},
 	{policy.ReplaceAfter, derivation.isSoleWithData, probeLabel(labelReplaceAfter, "5m")},
 }
 
