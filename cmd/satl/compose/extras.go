@@ -147,10 +147,13 @@ func (c Completer) Complete(spec *swarm.ServiceSpec) {
 	if len(s.Expose) > 0 || c.project.hasDependent(s.Name) {
 		facts.MarkHasClients(spec)
 	}
-	allowStart(spec, c.deployed[spec.Name])
-	keepPresetTimes(spec, c.deployed[spec.Name])
+	deployed, rules := c.deployed[spec.Name], c.probeRules(spec)
+	allowStart(spec, deployed, rules)
+	keepPresetTimes(spec, deployed, rules)
 	facts.StateOneByOne(spec, isOneByOne(s.Deploy))
-	warnOfProbeDefaults(s.Name, spec, c.deployed[spec.Name])
+	if deployed == nil && !rules.ShortTimes {
+		warnOfProbeDefaults(s.Name, spec)
+	}
 	if len(s.DNSOpts) > 0 {
 		container.DNSConfig = cmp.Or(container.DNSConfig, &swarm.DNSConfig{})
 		container.DNSConfig.Options = s.DNSOpts

@@ -23,14 +23,22 @@ const (
 	dockerRetries  = 3
 )
 
+// probeRules returns those that a service is known to get.
+func (c Completer) probeRules(spec *swarm.ServiceSpec) policy.Probe {
+	if spec.Labels[policy.Label] == "" && c.deployed[spec.Name] == nil {
+		return c.project.ClusterLevel.Grants().Probe
+	}
+	return policy.Of(spec.Labels).Probe
+}
+
 // allowStart tells the daemon to give a healthcheck as much time as Docker does. deployed is the service's current spec, or nil.
-func allowStart(spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec) {
+func allowStart(spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec, rules policy.Probe) {
 	hc := spec.TaskTemplate.ContainerSpec.Healthcheck
-	if hc == nil || len(hc.Test) < 2 || policy.Of(spec.Labels).Probe.ShortTimes {
+	if hc == nil || len(hc.Test) < 2 {
 		return
 	}
 	facts.MarkDockerTimes(spec)
-	if hc.StartPeriod != 0 || deployed == nil || deployed.Healthcheck == nil {
+	if rules.ShortTimes || hc.StartPeriod != 0 || deployed == nil || deployed.Healthcheck == nil {
 		return
 	}
 	if hasLabelBelow(spec.TaskTemplate.ContainerSpec.Labels, "satl.health.") {
@@ -43,14 +51,11 @@ func allowStart(spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec) {
 	}
 }
 
-// warnOfProbeDefaults says once that the probe of a published service gets stricter defaults than in Docker Compose.
-func warnOfProbeDefaults(name string, spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec) {
+// warnOfProbeDefaults says that the probe of a published service gets stricter defaults than in Docker Compose.
+func warnOfProbeDefaults(name string, spec *swarm.ServiceSpec) {
 	hc := spec.TaskTemplate.ContainerSpec.Healthcheck
 	published := spec.EndpointSpec != nil && len(spec.EndpointSpec.Ports) > 0
-	if !published || deployed != nil || policy.Of(spec.Labels).Probe.ShortTimes {
-		return
-	}
-	if hc == nil || len(hc.Test) < 2 {
+	if !published || hc == nil || len(hc.Test) < 2 {
 		return
 	}
 	if hc.Interval == 0 || hc.Timeout == 0 || hc.Retries == 0 {
@@ -62,10 +67,10 @@ func warnOfProbeDefaults(name string, spec *swarm.ServiceSpec, deployed *swarm.C
 const labelInherit = "satl.health.inherit"
 
 // keepPresetTimes gives an inherited probe the times of the preset instead of Docker's, if the service has these or is to get them.
-func keepPresetTimes(spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec) {
+func keepPresetTimes(spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec, rules policy.Probe) {
 	labels := spec.TaskTemplate.ContainerSpec.Labels
 	hasThem := deployed != nil && deployed.Labels[labelInherit] == "auto" && spec.Labels[policy.Label] == ""
-	if labels[labelInherit] == "docker" && (hasThem || policy.Of(spec.Labels).Probe.ShortTimes) {
+	if labels[labelInherit] == "docker" && (hasThem || rules.ShortTimes) {
 		labels[labelInherit] = "auto"
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/internal/model/guess"
+	"satld/internal/model/policy"
 )
 
 func TestAllowStart(t *testing.T) {
@@ -28,7 +29,7 @@ func TestAllowStart(t *testing.T) {
 		"deployed without it": {probed(time.Minute, 0), probed(time.Minute, 0), 0},
 	} {
 		spec := &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: c.file}}
-		allowStart(spec, c.deployed)
+		allowStart(spec, c.deployed, policy.Probe{})
 		if got := guess.In(spec.Labels); got != (guess.Set{Times: true}) {
 			t.Errorf("%s: the daemon reads %+v", name, got)
 		}

@@ -38,6 +38,11 @@ func TestPresetFlags(t *testing.T) {
 	if c := d.EffectiveSpec("shop_slow").TaskTemplate.ContainerSpec; c.Labels["satl.health.start-limit"] != "5m" {
 		t.Errorf("a service of a project has the labels %v and %+v", c.Labels, c.Healthcheck)
 	}
+	first := d.Service("shop_slow")
+	d.ExpectSatl(0, "", "compose -p shop -f "+file+" up -d --resolve-image never")
+	if again := d.Service("shop_slow"); again.Version != first.Version || again.Spec.Labels["satl.preset"] != "" {
+		t.Errorf("the same file has made %+v of %+v", again.Spec, first.Spec)
+	}
 
 	d.ExpectSatl(0, "", "service scale -d old=2")
 	if after := d.ContainersBySlot("old", 2)[1]; after != before || d.Service("old").UpdateStatus != nil {

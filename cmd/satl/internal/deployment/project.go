@@ -17,7 +17,6 @@ import (
 	"satld/cmd/satl/internal/lifecycle"
 	"satld/cmd/satl/internal/output"
 	"satld/cmd/satl/internal/projectimage"
-	"satld/internal/model/policy"
 	"satld/internal/model/taskopts"
 )
 
@@ -72,9 +71,7 @@ func (d Deployment) composeStack(ctx context.Context, p *compose.Project, images
 	if err != nil {
 		return stack, err
 	}
-	if d.Flags.preset.Text == "" && apiclient.ClusterHasPreset(ctx, api) {
-		addPresetToNew(p, deployed)
-	}
+	p.ClusterLevel = apiclient.ClusterLevel(ctx, api)
 	p.AdaptTo(daemon.OSType)
 	stack.Complete = p.Completer(deployed).Complete
 	stack.Compose, stack.Renew, stack.Missing = true, d.Renew, p.MissingSources()
@@ -100,15 +97,6 @@ func checkKeepsOptions(p *compose.Project, deployed []swarm.Service) error {
 		}
 	}
 	return nil
-}
-
-// addPresetToNew labels the services that will get the cluster's preset, so that they get its time to start and not Docker's.
-func addPresetToNew(p *compose.Project, deployed []swarm.Service) {
-	for i, s := range p.Stack.Services {
-		if !slices.ContainsFunc(deployed, func(d swarm.Service) bool { return d.Spec.Name == p.Name+"_"+s.Name }) {
-			AddPreset(&p.Stack.Services[i], policy.Production)
-		}
-	}
 }
 
 // StackServices returns the deployed services of a stack.

@@ -17,7 +17,7 @@ import (
 )
 
 // leaveOrderUnset keeps `service create` from filling in Docker's defaults beside other flags for updates. The
-// daemon would take them for the user's choice, and neither warn where they are risky nor apply the preset.
+// daemon would take them for the user's choice, and neither warn where they are risky nor derive its own.
 func leaveOrderUnset(root *cobra.Command, docker *command.DockerCli) {
 	cmdtree.RunBefore(cmdtree.Find(root, "service create"), func(cmd *cobra.Command, _ []string) error {
 		return docker.Apply(command.WithAPIClient(withoutOrder{docker.Client(), cmd.Flags().Changed}))
@@ -41,11 +41,11 @@ func (c withoutOrder) ServiceCreate(ctx context.Context, spec swarm.ServiceSpec,
 		if !c.given(kind + "-failure-action") {
 			config.FailureAction = ""
 		}
-		if !c.given(kind+"-monitor") && c.hasPreset(ctx, spec) { // or else inspect would show none
+		if !c.given(kind+"-monitor") && c.derivesRollouts(ctx, spec) { // or else inspect would show none
 			config.Monitor = 0
 		}
 	}
-	if facts.HasParallelismOne(&spec) && c.hasPreset(ctx, spec) {
+	if facts.HasParallelismOne(&spec) && c.derivesRollouts(ctx, spec) {
 		facts.StateOneByOne(&spec, givesOneByOne(spec, c.given))
 	}
 	return c.APIClient.ServiceCreate(ctx, spec, o)
@@ -57,9 +57,9 @@ func givesOneByOne(spec swarm.ServiceSpec, given func(flag string) bool) bool {
 	return given("update-parallelism") && isOne(spec.UpdateConfig) || given("rollback-parallelism") && isOne(spec.RollbackConfig)
 }
 
-func (c withoutOrder) hasPreset(ctx context.Context, spec swarm.ServiceSpec) bool {
+func (c withoutOrder) derivesRollouts(ctx context.Context, spec swarm.ServiceSpec) bool {
 	if spec.Labels[policy.Label] != "" {
-		return policy.Of(spec.Labels).Level == policy.Full
+		return policy.Of(spec.Labels).Rollout.Proves
 	}
-	return apiclient.ClusterHasPreset(ctx, c)
+	return apiclient.ClusterLevel(ctx, c).Grants().Rollout.Proves
 }
