@@ -9,12 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	"satld/internal/model/policy"
-
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/daemon/cluster/convert"
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/policy"
 )
 
 var production = map[string]string{policy.Label: policy.Production}

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"satld/internal/model/restart"
-
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/restart"
 )
 
 func TestPresetBackoffWithoutLeader(t *testing.T) {

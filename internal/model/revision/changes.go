@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 
-	"satld/internal/model/policy"
-
 	"github.com/moby/swarmkit/v2/api"
+
+	"satld/internal/model/policy"
 )
 
 // maxNames is how many names a change lists, and maxName the length of each.

@@ -5,9 +5,9 @@ package deployment
 import (
 	"maps"
 
-	"satld/internal/model/policy"
-
 	composetypes "github.com/docker/cli/cli/compose/types"
+
+	"satld/internal/model/policy"
 )
 
 // AddPreset gives a service of a file a preset, unless name is empty or the service names its own.
