@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-2-Clause
-# The stack of the guide "A production site". It needs the preset: satl swarm update --preset production
+# The stack of the guide "A production site".
 
 name: site
 
