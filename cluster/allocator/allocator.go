@@ -173,8 +173,12 @@ func planAllocation(v allocView, now time.Time) allocPlan {
 		if s == nil || len(t.Networks) == 0 {
 			return false
 		}
-		mayKeep := mayBeTied(t) || v.claimants[s.ID].KeepsAddresses // most tasks need no description
-		return mayKeep && keepsAddresses(&s.Spec, traits.OfService(&s.Spec, placer.dirs.labelled(t)), v.claimants[s.ID])
+		if !mayBeTied(t) && !v.claimants[s.ID].KeepsAddresses { // most tasks need no description
+			return false
+		}
+		d := traits.OfService(&s.Spec, placer.dirs.labelled(t))
+		overlaps := keepsOnlyAfterEnd(&s.Spec, d) && hasOtherTask(t, overlays.pools)
+		return !overlaps && keepsAddresses(&s.Spec, d, v.claimants[s.ID])
 	}
 	hold := func(t *api.Task, why string) {
 		if t.Status.Err != why {

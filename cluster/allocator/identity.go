@@ -43,6 +43,9 @@ func keepsAddresses(spec *api.ServiceSpec, d traits.Description, service network
 	if d.Lifetime.IsJob() || !database && !likeContainer {
 		return false
 	}
+	if likeContainer && keepsOnlyAfterEnd(spec, d) {
+		return true
+	}
 	rollbackOverlaps := spec.Rollback != nil && spec.Rollback.Order == api.UpdateConfig_START_FIRST && !d.MustStopFirst()
 	if d.Order != traits.StopFirst || rollbackOverlaps {
 		return false
@@ -50,6 +53,26 @@ func keepsAddresses(spec *api.ServiceSpec, d traits.Description, service network
 	// A kept address leads to a task that is still starting. That must not cost a request that another task would get.
 	othersStandIn := !d.Single && !service.Distinct
 	return !othersStandIn
+}
+
+// keepsOnlyAfterEnd reports whether peers know a replica by its address, although satld lets its tasks overlap. It
+// passes the address on only if no other task is left, as after a crash.
+func keepsOnlyAfterEnd(spec *api.ServiceSpec, d traits.Description) bool {
+	return d.Order == traits.DerivedStartFirst && swarmspec.BypassesVirtualIP(spec)
+}
+
+// hasOtherTask reports whether another task of a task's service has an address, and has not ended.
+func hasOtherTask(t *api.Task, pools map[string]*addressPool) bool {
+	for _, at := range t.Networks {
+		if pool := pools[at.Network.ID]; pool != nil {
+			for _, holders := range pool.holders {
+				if slices.ContainsFunc(holders, func(o *api.Task) bool { return o.ServiceID == t.ServiceID && o.ID != t.ID }) {
+					return true
+				}
+			}
+		}
+	}
+	return false
 }
 
 // anyNode stands for the node of a task that the scheduler has yet to place. If it chooses another node than that of

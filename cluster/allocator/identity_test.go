@@ -155,6 +155,7 @@ func TestSuccessorWithoutDataInheritsAddress(t *testing.T) {
 		old               api.TaskState
 		desired           api.TaskState // of the successor
 		returned, compose bool
+		overlaps          bool // by the derived order
 		inherits          bool
 	}{
 		"an update":                     {old: api.TaskStateRunning, desired: api.TaskStateReady, compose: true, inherits: true},
@@ -162,11 +163,17 @@ func TestSuccessorWithoutDataInheritsAddress(t *testing.T) {
 		"both run":                      {old: api.TaskStateRunning, desired: api.TaskStateRunning, compose: true},
 		"the scheduler has returned it": {old: api.TaskStateRunning, desired: api.TaskStateReady, compose: true, returned: true},
 		"a plain service":               {old: api.TaskStateFailed, desired: api.TaskStateReady},
+		"a crash with start-first":      {old: api.TaskStateFailed, desired: api.TaskStateReady, compose: true, overlaps: true, inherits: true},
+		"an update with start-first":    {old: api.TaskStateRunning, desired: api.TaskStateReady, compose: true, overlaps: true},
 	} {
 		n, s := overlay("net", "10.1.1.0/24"), database()
 		s.Spec.Task.GetContainer().Mounts, s.Spec.Task.Networks = nil, []*api.NetworkAttachmentConfig{{Target: n.ID}}
 		if c.compose {
 			facts.MarkCompose(s.Spec.Annotations.Labels)
+		}
+		if c.overlaps {
+			s.Spec.Update = &api.UpdateConfig{Order: api.UpdateConfig_START_FIRST}
+			s.Spec.Annotations.Labels[policy.LabelDerived] = (policy.UpdateOrder | policy.NameVIP).String()
 		}
 		old := &api.Task{
 			ID: "old", ServiceID: s.ID, Slot: 1, NodeID: "n1", Spec: s.Spec.Task, DesiredState: api.TaskStateRunning, Status: api.TaskStatus{State: c.old},

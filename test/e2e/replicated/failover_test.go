@@ -16,13 +16,13 @@ import (
 // A pair is the project in testdata/pair.yaml on one node.
 type pair struct{ *harness.Daemon }
 
-func deployPair(t *testing.T, preset string) pair {
+func deployPair(t *testing.T, flags string) pair {
 	harness.Parallel(t)
 	archive, err := harness.ReplicatedImage()
 	harness.SkipWithoutPackages(t, err)
 	p := pair{harness.NewSite(t, 1).Nodes[0]}
 	p.Docker("load", "-q", "-i", archive)
-	p.ExpectSatl(0, "", "compose -f testdata/pair.yaml up -d --preset "+preset)
+	p.ExpectSatl(0, "", "compose -f testdata/pair.yaml up -d "+flags)
 	p.awaitRoles("one", "two")
 	return p
 }
@@ -74,12 +74,20 @@ func (p pair) failOver(from, to string) {
 	p.awaitRoles(to, from)
 }
 
-func TestSentinelFailsOverWithThePreset(t *testing.T) {
-	deployPair(t, "production").failOver("one", "two")
+func TestSentinelFailsOverAfterACrash(t *testing.T) {
+	p := deployPair(t, "")
+	crashed, addr := p.container("two"), p.address("two")
+	p.Docker("exec", "-d", crashed, "redis-cli", "shutdown", "nosave")
+	harness.Eventually(t, time.Minute, "a new task follows", func() bool { return p.container("two") != crashed })
+	if got := p.address("two"); got != addr {
+		t.Errorf("the address is %s, want %s", got, addr)
+	}
+	p.awaitRoles("one", "two")
+	p.failOver("one", "two")
 }
 
 func TestSentinelKnowsAReplacedServerOnce(t *testing.T) {
-	p := deployPair(t, "none")
+	p := deployPair(t, "--preset none")
 	addr := p.address("two")
 	for cause, replace := range map[string]func(container string){
 		"an update": func(string) { p.Docker("service", "update", "-d", "--force", "pair_two") },
