@@ -32,7 +32,7 @@ func Playable(s schedule.Schedule) schedule.Schedule {
 			continue
 		}
 		step.Settings = slices.DeleteFunc(slices.Clone(step.Settings), func(c schedule.Setting) bool {
-			return slices.Contains([]schedule.Field{schedule.RollBackStopFirst, schedule.Migration, schedule.Stacked, schedule.LongRequests, schedule.AppHealth, schedule.Preset, schedule.Compose}, c.Field) || c == schedule.Setting{Field: schedule.Reserve, Value: schedule.Much}
+			return slices.Contains([]schedule.Field{schedule.RollBackStopFirst, schedule.Migration, schedule.Stacked, schedule.LongRequests, schedule.AppHealth, schedule.Preset, schedule.Safe, schedule.Compose}, c.Field) || c == schedule.Setting{Field: schedule.Reserve, Value: schedule.Much}
 		})
 		if i := slices.IndexFunc(step.Settings, simulatedApp); i >= 0 {
 			step.Settings[i].Value = schedule.Good

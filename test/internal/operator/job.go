@@ -53,7 +53,7 @@ func (o *Operator) deployJob(ctx context.Context, changes []schedule.Setting) er
 
 func (o *Operator) jobSpec(s schedule.Service, after []string) swarm.ServiceSpec {
 	spec := swarm.ServiceSpec{
-		Annotations: swarm.Annotations{Name: JobName, Labels: map[string]string{"com.docker.stack.namespace": JobName}},
+		Annotations: swarm.Annotations{Name: JobName, Labels: map[string]string{"com.docker.stack.namespace": JobName, "satl.preset": "none"}},
 		Mode:        swarm.ServiceMode{ReplicatedJob: &swarm.ReplicatedJob{MaxConcurrent: new(uint64(2)), TotalCompletions: new(uint64(s[schedule.Replicas]))}},
 		TaskTemplate: swarm.TaskSpec{
 			ContainerSpec: &swarm.ContainerSpec{Image: o.Image(s), Env: []string{EnvRevision + "=" + s.String(), EnvJob + "=true"}},

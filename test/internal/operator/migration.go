@@ -26,7 +26,7 @@ func MigrationName(service string) string { return service + "-migration" }
 func (o *Operator) migrationSpec(service string, s schedule.Service) swarm.ServiceSpec {
 	s = schedule.Service{schedule.Version: s[schedule.Version], schedule.Migration: s[schedule.Migration]}
 	return swarm.ServiceSpec{
-		Annotations: swarm.Annotations{Name: MigrationName(service), Labels: map[string]string{"com.docker.stack.namespace": service}},
+		Annotations: swarm.Annotations{Name: MigrationName(service), Labels: map[string]string{"com.docker.stack.namespace": service, "satl.preset": "none"}},
 		Mode:        swarm.ServiceMode{ReplicatedJob: &swarm.ReplicatedJob{}},
 		TaskTemplate: swarm.TaskSpec{
 			ContainerSpec: &swarm.ContainerSpec{Image: o.Image(s), Env: []string{EnvRevision + "=" + s.String(), EnvMigrates + "=" + service}},

@@ -14,6 +14,7 @@ import (
 
 	"satld/internal/host/platform"
 	"satld/internal/model/facts"
+	"satld/internal/model/policy"
 	"satld/test/internal/schedule"
 )
 
@@ -65,7 +66,7 @@ func (o *Operator) spec(name string, s schedule.Service) swarm.ServiceSpec {
 	} else if (s.Has(schedule.Unnamed) || s.Has(schedule.Address)) && s.Has(schedule.Preset) {
 		update.Order = ""
 	}
-	if s[schedule.Preset] >= schedule.PresetWithTimes {
+	if leavesPace(s) {
 		update.Monitor = 0
 	}
 	rollback := update
@@ -93,10 +94,15 @@ func (o *Operator) spec(name string, s schedule.Service) swarm.ServiceSpec {
 		Mode: mode, UpdateConfig: &update, RollbackConfig: &rollback,
 		EndpointSpec: &swarm.EndpointSpec{Ports: ports},
 	}
-	if s[schedule.Preset] >= schedule.PresetWithTimes {
+	if leavesPace(s) {
 		facts.StateOneByOne(&spec, false)
 	}
 	return spec
+}
+
+// leavesPace reports whether satld chooses the monitor time and the parallelism.
+func leavesPace(s schedule.Service) bool {
+	return s.Has(schedule.Safe) || s[schedule.Preset] >= schedule.PresetWithTimes
 }
 
 // keepsPlainTimes reports whether a service has the preset, but not its start limit and its restart delay.
@@ -122,11 +128,14 @@ func serviceLabels(s schedule.Service) map[string]string {
 		set(schedule.Standby, "satl.update.canary-traffic", "none")
 		set(schedule.PromoteAfter, "satl.update.promote-after", fmt.Sprint(s[schedule.PromoteAfter], "s"))
 	}
+	if !s.HasRolloutRules() {
+		labels[policy.Label] = policy.None
+	}
 	// The other fields overrule the preset, so that they mean the same with it.
 	set(schedule.Preset, "satl.preset", "production")
 	set(schedule.Preset, "satl.traffic.eject", "false")
 	set(schedule.Preset, "satl.dns.vip", strconv.FormatBool(s.Has(schedule.Volume) || s.Has(schedule.Unnamed))) // these keep their addresses
-	if keepsPlainTimes(s) {
+	if keepsPlainTimes(s) || s.Has(schedule.Safe) {
 		labels["satl.restart.max-delay"] = "5s"
 	}
 	set(schedule.RequiresDB, "satl.health.requires", "db")

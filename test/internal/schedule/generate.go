@@ -140,6 +140,9 @@ func Generate(seed uint64) Schedule {
 	if seed%37 >= 32 {
 		g.addFixed()
 	}
+	if seed%41 >= 32 {
+		g.useDefaults()
+	}
 	return g.Schedule
 }
 
@@ -165,6 +168,16 @@ func (g *generator) addWaves() {
 	for i, step := range g.Steps {
 		if step.Op == Create && step.Service == Services[0] && !g.created[step.Service].Has(Global) {
 			g.Steps[i].Settings = append(step.Settings, Setting{Replicas, 5})
+		}
+	}
+}
+
+// useDefaults gives the default policy to the plain services without a preset, and to Members.
+func (g *generator) useDefaults() {
+	for i, step := range g.Steps {
+		if s := Default.With(step.Settings...); step.Op == Create && !s.Has(Compose) && (!s.Has(Preset) || step.Service == Members) {
+			others := slices.DeleteFunc(slices.Clone(step.Settings), func(c Setting) bool { return c.Field == Preset })
+			g.Steps[i].Settings = append(others, Setting{Safe, 1})
 		}
 	}
 }

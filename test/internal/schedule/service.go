@@ -58,6 +58,7 @@ const (
 	AppHealth    // it is an application of its own, whose health its traffic follows
 	Stacked      // it forms a stack with its migration, which is deployed and rolled back as a whole
 	Preset       // it has the preset production
+	Safe         // it has the default policy, with the pace of PresetWithPace. Without either field, it has the preset none
 	Compose      // it has the mark of satl compose
 	Derived      // it is given no replica ID for its Unnamed volume, as by `service create`
 
@@ -156,7 +157,7 @@ var fieldNames = []string{
 	Parallelism: "parallelism", OnFailure: "on-failure", Canaries: "canaries", Standby: "standby", PromoteAfter: "promote-after",
 	RequiresDB: "requires-db", AfterDB: "after-db", ReplaceParallelism: "replace-parallelism", DrainTime: "drain-time",
 	FailOpen: "fail-open", Eject: "eject", KeepConnections: "keep-connections", Rebalance: "rebalance", Note: "note", Stacked: "stacked",
-	Unnamed: "unnamed", Preset: "preset", Compose: "compose", Derived: "derived", AppHealth: "app-health", LongRequests: "long-requests", Every: "every", Timeout: "timeout", AfterWeb: "after-web",
+	Unnamed: "unnamed", Preset: "preset", Safe: "safe", Compose: "compose", Derived: "derived", AppHealth: "app-health", LongRequests: "long-requests", Every: "every", Timeout: "timeout", AfterWeb: "after-web",
 }
 
 var valueNames = [fields][]string{
@@ -190,6 +191,9 @@ func (s Service) With(settings ...Setting) Service {
 
 // Has reports whether a field is set.
 func (s Service) Has(f Field) bool { return s[f] != 0 }
+
+// HasRolloutRules reports whether the service has satld's rules for rollouts, and not Swarm's.
+func (s Service) HasRolloutRules() bool { return s.Has(Preset) || s.Has(Safe) }
 
 // Works reports whether the service's image can pass its probes, and so get traffic.
 func (s Service) Works() bool { return s[App] <= WrongPort }

@@ -17,7 +17,7 @@ func (s *service) hasMembers() bool {
 
 // majority returns how many members must keep serving, or 0.
 func (s *service) majority() int {
-	if !s.hasMembers() || !s.spec.Has(schedule.Preset) || s.replicas() < 3 {
+	if !s.hasMembers() || !s.spec.HasRolloutRules() || s.replicas() < 3 {
 		return 0
 	}
 	return s.replicas()/2 + 1

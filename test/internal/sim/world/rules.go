@@ -212,7 +212,7 @@ func (s *service) checkPool(m *machine) {
 
 // checkListens judges a process in a pool of its own machine. With the preset, one that refuses its clients gives way.
 func (p *process) checkListens(m *machine, pool []*process) {
-	if p.m != m || !p.refuses() || !p.healthy() || !p.service.spec.Has(schedule.Preset) {
+	if p.m != m || !p.refuses() || !p.healthy() || !p.service.spec.HasRolloutRules() {
 		return
 	}
 	listens := func(o *process) bool { return o != nil && o.m == m && !o.refuses() && o.healthy() }
