@@ -105,7 +105,7 @@ func selectRows(t *testing.T) (rows []*overloadRow) {
 }
 
 func (row *overloadRow) create(site *harness.Site) {
-	contenders := []contender{noProbe, defaultProbe, withPreset}
+	contenders := []contender{noProbe, defaultProbe, inCompose}
 	if row.haproxy {
 		contenders = append(contenders, behindHAProxy)
 	}

@@ -14,10 +14,10 @@ type overloadCase struct {
 	server     overloadServer
 	replicas   int
 	flags      []string // of service create, for all contenders
-	probe      []string // the same for the default and the preset
+	probe      []string // the same for the plain service and the project
 	load       overloadLoad
 	event      overloadEvent
-	goal       overloadGoal // of the preset, besides a small loss
+	goal       overloadGoal // of the project, besides a small loss
 
 	haproxy      bool // HAProxy is a contender too
 	fromCreation bool // the load begins when the service is created, and not when it serves

@@ -37,6 +37,11 @@ func killTask(r *overloadRun) {
 // release updates the service. The servers read the version from the variable RELEASE.
 func release(version string) overloadEvent {
 	return func(r *overloadRun) {
+		if r.contender == inCompose {
+			r.project.web.Environment["RELEASE"] = version
+			r.up()
+			return
+		}
 		for _, name := range r.services {
 			r.node.Docker("service", "update", "-q", "-d", "--no-resolve-image", "--env-add=RELEASE="+version, name)
 			if r.contender == behindHAProxy {

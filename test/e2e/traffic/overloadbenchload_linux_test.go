@@ -19,7 +19,7 @@ const (
 	capacity       = 12               // requests a second: three tasks with two workers each need half a second for one
 	calmTime       = 10 * time.Second // before a spike
 	clientWait     = 30 * time.Second
-	pastStartLimit = 350 * time.Second // the preset gives a task 5 minutes to pass
+	pastStartLimit = 350 * time.Second // a project gives a task 5 minutes to pass
 )
 
 // overloadLoad is the work that a service is asked to do.

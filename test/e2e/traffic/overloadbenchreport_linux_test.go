@@ -32,7 +32,7 @@ func reportOverload(t *testing.T, all []*overloadRow) {
 }
 
 func printLosses(table io.Writer, rows []*overloadRow) {
-	fmt.Fprintf(table, "case\tanswered or worked (tasks killed)\tno probe\tdefault\tpreset\tHAProxy\tloss, at most %d\tfurther target\n", maxLoss)
+	fmt.Fprintf(table, "case\tanswered or worked (tasks killed)\tno probe\tplain probe\tCompose\tHAProxy\tloss, at most %d\tfurther target\n", maxLoss)
 	for _, row := range rows {
 		fmt.Fprintf(table, "%s\t%s", row.name, row.text)
 		for _, r := range row.runs {
@@ -51,11 +51,11 @@ func printLosses(table io.Writer, rows []*overloadRow) {
 }
 
 func printRollouts(table io.Writer, rows []*overloadRow) {
-	releases := slices.DeleteFunc(slices.Clone(rows), func(row *overloadRow) bool { return row.runs[withPreset].rollout == "" })
+	releases := slices.DeleteFunc(slices.Clone(rows), func(row *overloadRow) bool { return row.runs[inCompose].rollout == "" })
 	if len(releases) == 0 {
 		return
 	}
-	fmt.Fprintf(table, "\nrollout at the end (status after %.0f s)\tno probe\tdefault\tpreset\n", statusTime.Seconds())
+	fmt.Fprintf(table, "\nrollout at the end (status after %.0f s)\tno probe\tplain probe\tCompose\n", statusTime.Seconds())
 	for _, row := range releases {
 		fmt.Fprint(table, row.name)
 		for _, r := range row.runs[:behindHAProxy] {
@@ -75,13 +75,13 @@ func printSummary(out io.Writer, rows []*overloadRow) {
 			late += r.work.late
 		}
 	}
-	fmt.Fprintf(out, "\nThe preset is within %d points in %d of %d rows. %d requests began over 100 ms late.\n", maxLoss, met, len(rows), late)
+	fmt.Fprintf(out, "\nThe project is within %d points in %d of %d rows. %d requests began over 100 ms late.\n", maxLoss, met, len(rows), late)
 	byLoss := func(a, b *overloadRow) int { return cmp.Compare(a.loss(), b.loss()) }
 	fmt.Fprintln(out, "best row: ", slices.MinFunc(rows, byLoss).summary())
 	fmt.Fprintln(out, "worst row:", slices.MaxFunc(rows, byLoss).summary())
 }
 
 func (row *overloadRow) summary() string {
-	preset := row.percent(withPreset)
-	return fmt.Sprintf("%s (%s): %.1f %% against %.1f %%, a loss of %.1f points", row.name, row.text, preset, preset+row.loss(), row.loss())
+	own := row.percent(inCompose)
+	return fmt.Sprintf("%s (%s): %.1f %% against %.1f %%, a loss of %.1f points", row.name, row.text, own, own+row.loss(), row.loss())
 }

@@ -26,11 +26,11 @@ type contender int
 const (
 	noProbe contender = iota
 	defaultProbe
-	withPreset
+	inCompose
 	behindHAProxy
 )
 
-func (c contender) String() string { return [...]string{"no-probe", "default", "preset", "haproxy"}[c] }
+func (c contender) String() string { return [...]string{"no-probe", "plain", "compose", "haproxy"}[c] }
 func (c contender) port() int      { return 7000 + 100*int(c) }
 
 // overloadRun is one case with one contender.
@@ -39,8 +39,9 @@ type overloadRun struct {
 	site       *harness.Site
 	node       overloadNode
 	contender  contender
-	services   []string // behind HAProxy, each task is a service with its own port
-	containers []string // those that run before the event
+	services   []string       // behind HAProxy, each task is a service with its own port
+	project    composeProject // of inCompose
+	containers []string       // those that run before the event
 
 	work      workDone
 	status    satl.Status // at statusTime, with only this service
@@ -66,9 +67,13 @@ func (r *overloadRun) create() {
 func (r *overloadRun) addService(name string, port, replicas int) {
 	files := harness.ControlDir(r.site.T)
 	must(r.site.T, os.CopyFS(files, os.DirFS("testdata/overload")))
+	if r.contender == inCompose {
+		r.addProject(name, files)
+		return
+	}
 	args := []string{
 		"service", "create", "-q", "-d", "--no-resolve-image", "--name", name, fmt.Sprint("--replicas=", replicas),
-		"--mount=type=bind,readonly,target=/site,source=" + files, // a writable one would be data for the preset
+		"--mount=type=bind,readonly,target=/site,source=" + files, // a writable one would be data
 	}
 	if r.hasPort() {
 		args = append(args, harness.Publishes(port)...)
@@ -79,8 +84,6 @@ func (r *overloadRun) addService(name string, port, replicas int) {
 
 func (r *overloadRun) contenderFlags() []string {
 	switch r.contender {
-	case withPreset:
-		return append([]string{presetLabel}, r.probe...)
 	case defaultProbe:
 		if r.server.slowStart {
 			return append([]string{"--health-start-period=1m"}, r.probe...)
@@ -190,6 +193,8 @@ func (r *overloadRun) readHistory() {
 	r.site.T.Logf("the tasks of %s:\n%s", name, r.node.Docker("service", "ps", "--no-trunc", "--format={{.Name}} {{.CurrentState}} {{.Error}}", name))
 }
 
-func namesRollback(c satl.Cause) bool { return strings.Contains(c.Text, "satl service rollback") }
+func namesRollback(c satl.Cause) bool {
+	return strings.Contains(c.Text, "satl service rollback") || strings.Contains(c.Text, "satl compose rollback")
+}
 
 func (r *overloadRun) state() satl.State { return r.status.Services[0].State }
