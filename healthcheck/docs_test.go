@@ -47,7 +47,7 @@ func defaultsTable() [][]string {
 		{"Timeout", human(DefaultTimeout), fmt.Sprintf("%s, or min(%s, interval) if you set the interval", human(PublishedTimeout), human(DefaultTimeout)), "a probe that takes longer counts as failed"},
 		{"Retries", fmt.Sprint(DefaultRetries), fmt.Sprint(PublishedRetries), "how many failed probes in a row make the task unhealthy"},
 		{"StartPeriod", human(DefaultStartPeriod), "unchanged", "the time after the main process starts in which failed probes do not count. It ends early when a probe passes"},
-		{"StartInterval", fmt.Sprintf("min(interval, %s)", human(MaxStartInterval)), "unchanged", "the time between probes until the task has passed one. If you leave it unset, the preset adds [early probes](preset.md#early-probes)"},
+		{"StartInterval", fmt.Sprintf("min(interval, %s)", human(MaxStartInterval)), "unchanged", "the time between probes until the task has passed one. If you leave it unset, a Compose service also gets [early probes](defaults.md#early-probes)"},
 	}
 }
 

@@ -20,10 +20,13 @@ const LabelNameVIP = "satl.dns.vip"
 // primary during a failover records it twice.
 func keepsName(spec *api.ServiceSpec) bool {
 	labels := spec.Annotations.Labels
-	if !facts.OfCompose(labels) || labels[LabelNameVIP] != "" {
+	if !facts.OfCompose(labels) {
 		return false
 	}
-	// With start-first, a client could keep the old address while a successor serves at another.
+	if labels[LabelNameVIP] != "" {
+		return BypassesVirtualIP(spec)
+	}
+	// With start-first, a client could keep the old address, which then leads to no successor.
 	d := traits.OfService(spec)
 	return d.Single && d.Order == traits.StopFirst
 }

@@ -24,7 +24,7 @@ type flagGroup struct {
 
 // serviceFlagGroups divides the flags of a service. The last group gets those that no other has.
 var serviceFlagGroups = []flagGroup{
-	{"Health", "preset health-http health-port health-tcp health-cmd health-start-period"},
+	{"Health", "health-http health-port health-tcp health-cmd health-start-period"},
 	{"Common options", "name image replicas publish env mount secret config network force detach quiet format"},
 	{"Other probes, and what passes", "health-https health-pass health-body health-grpc health-tls health-file health-inherit no-healthcheck"},
 	{"Probe timing", "health-interval health-timeout health-retries health-first health-start health-profile"},

@@ -111,13 +111,13 @@ func startSide(t *testing.T, engine, title string) *side {
 	return &side{e, title, api}
 }
 
-// startSatlSides starts satld without and with the preset.
+// startSatlSides starts satld with its defaults, and without them.
 func startSatlSides(t *testing.T) []*side {
 	t.Helper()
-	plain, preset := startSide(t, "satld", "without the preset"), startSide(t, "satld", "with the preset")
-	_, err := preset.try("satl", "swarm", "update", "--preset", "production")
+	defaults, none := startSide(t, "satld", "with the defaults"), startSide(t, "satld", "with the preset none")
+	_, err := none.try("satl", "swarm", "update", "--preset", "none")
 	nettest.Must(t, err)
-	return []*side{plain, preset}
+	return []*side{defaults, none}
 }
 
 // playOnAll plays steps that have Docker's facts on all sides at once. It reports and returns the error of each.

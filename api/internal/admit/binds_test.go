@@ -7,16 +7,14 @@ import (
 
 	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
-
-	"satld/healthcheck"
 )
 
 func TestUpdateOrderWithBindMounts(t *testing.T) {
 	for source, data := range map[string]bool{"/srv/db": true, "/srv/app.db": true, "/etc/localtime": false, "/var/run/docker.sock": false} {
 		spec := new(swarm.ServiceSpec)
 		spec.TaskTemplate.ContainerSpec = &swarm.ContainerSpec{Mounts: []mount.Mount{{Type: mount.TypeBind, Source: source, Target: source}}}
-		if advice := singleReplicaWarnings(spec, healthcheck.Automatic); (advice == nil) != data {
-			t.Errorf("%s without an order: %q", source, advice)
+		if overlaps := (derivation{ServiceSpec: spec}).mayOverlap(); overlaps == data {
+			t.Errorf("%s without an order: its tasks overlap: %t", source, overlaps)
 		}
 		spec.UpdateConfig = &swarm.UpdateConfig{Order: swarm.UpdateOrderStartFirst}
 		if warning := sharedVolumeWarning(spec); (warning != "") != data {

@@ -4,6 +4,7 @@ package admit
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -33,14 +34,18 @@ const (
 	Draft
 	// Part previews one service of a deploy, without the other services and the networks that come with it.
 	Part
+	// trial is Part for a service that keeps its policy.
+	trial
 )
 
 func (p Purpose) writes() bool         { return p == Write || p == Reuse }
 func (p Purpose) startsCanaries() bool { return p == Write || p == DryRun }
-func (p Purpose) warns() bool          { return p != Draft && p != Part }
+func (p Purpose) warns() bool          { return p != Draft && !p.isPart() }
+func (p Purpose) takesDefaults() bool  { return p != Reuse && p != trial }
+func (p Purpose) isPart() bool         { return p == Part || p == trial }
 
 // mayOmitNetworks reports whether a deploy may create networks that the request does not declare. The dry run of satl 0.7.0 declares none.
-func (p Purpose) mayOmitNetworks() bool { return p == Part || p == DryRun }
+func (p Purpose) mayOmitNetworks() bool { return p.isPart() || p == DryRun }
 
 // Change is the admitted creation or update of a service.
 type Change struct {
@@ -64,8 +69,14 @@ func (k *Checker) Service(ctx context.Context, spec swarm.ServiceSpec, current *
 // admit checks the spec, fills in its defaults, resolves its networks, and converts it for the store.
 func (c *Change) admit(ctx context.Context) error {
 	resolveNetworks := func() error { return inStack(c.spec, under("networks", c.resolveNetworks(ctx))) }
+	complete := func() (err error) {
+		earlier := c.Warnings
+		c.Result, err = c.k.complete(ctx, c.spec, c.Current, c.request.purpose)
+		c.warn(earlier)
+		return err
+	}
 	for _, step := range []func() error{
-		c.admitAddresses, c.checkLinuxNodes, c.complete, c.checkPortNodes, c.admitRelations, resolveNetworks, c.convert, c.checkCanaries,
+		c.admitAddresses, c.checkLinuxNodes, complete, c.checkPortNodes, c.admitRelations, resolveNetworks, c.convert, c.checkCanaries,
 	} {
 		if err := step(); err != nil {
 			return err
@@ -82,23 +93,36 @@ func (c *Change) warn(warnings ...[]string) {
 }
 
 // Complete fills in the defaults of a spec, and checks it by itself. That part of admission works on any node.
-func (k *Checker) Complete(spec *swarm.ServiceSpec, current *api.Service) (Result, error) {
-	ofDefaults := k.derive(spec, current)
+func (k *Checker) Complete(ctx context.Context, spec *swarm.ServiceSpec, current *api.Service) (Result, error) {
+	return k.complete(ctx, spec, current, DryRun)
+}
+
+func (k *Checker) complete(ctx context.Context, spec *swarm.ServiceSpec, current *api.Service, purpose Purpose) (Result, error) {
+	t := k.derivationOf(spec, current)
+	t.replaces = purpose.takesDefaults() && t.awaitsReplacement() && k.replacesTasks(ctx, *spec, current)
+	ofDefaults := t.apply()
 	result, err := Spec(spec, k.Images)
 	result.Warnings = append(result.Warnings, ofDefaults...)
 	return result, err
 }
 
-func (c *Change) complete() (err error) {
-	earlier := c.Warnings
-	c.Result, err = c.k.Complete(c.spec, c.Current)
-	c.warn(earlier)
-	return err
+// replacesTasks reports whether an update would replace tasks if the service kept its policy. Its admission reports any error.
+func (k *Checker) replacesTasks(ctx context.Context, spec swarm.ServiceSpec, current *api.Service) bool {
+	var copied swarm.ServiceSpec // admission changes it
+	if data, err := json.Marshal(spec); err != nil || json.Unmarshal(data, &copied) != nil {
+		return false
+	}
+	c, err := k.Service(ctx, copied, current, trial)
+	if err != nil {
+		return false
+	}
+	preview, err := c.Preview()
+	return err == nil && preview.Restarts
 }
 
 // admitRelations checks the spec against the other services.
 func (c *Change) admitRelations() error {
-	if c.request.purpose == Part {
+	if c.request.purpose.isPart() {
 		return nil // its deploy may also change the others, as when two services exchange their order
 	}
 	if err := c.checkReplicaID(); err != nil {
@@ -160,7 +184,7 @@ func (c *Change) addWarnings() {
 	} else {
 		c.warn(c.k.portWarnings(c.Next, c.Current), escape.Lines(c.claimWarnings()))
 	}
-	c.warn(c.addressWarnings(), singleReplicaWarnings(c.spec, c.Probe.Settings.Profile), canaryWarnings(c.spec, c.onHost))
+	c.warn(c.addressWarnings(), canaryWarnings(c.spec, c.onHost))
 	c.warn(c.encryptionWarnings(), escape.Lines(hostAccessWarnings(c.Current, c.Next)), majorityWarnings(c.Current, c.Next))
 }
 

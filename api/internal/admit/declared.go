@@ -48,7 +48,7 @@ func Declare(spec *swarm.ServiceSpec) {
 // were missing, one flag would make it fill in Docker's defaults for all of them, which would then count as the user's.
 func DeclareForFlags(spec *swarm.ServiceSpec) {
 	stored := facts.OfRequest(spec)
-	if Declare(spec); stored.Filled == 0 {
+	if Declare(spec); !stored.Filled.Has(^policy.RolloutRules) {
 		return
 	}
 	rollout(&spec.UpdateConfig)

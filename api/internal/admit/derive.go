@@ -7,14 +7,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/cluster/objects"
 	"satld/healthcheck"
 	"satld/internal/model/facts"
 	"satld/internal/model/policy"
@@ -26,19 +24,16 @@ import (
 // derivation is a spec, with all else that decides about its policy.
 type derivation struct {
 	*swarm.ServiceSpec
-	current *api.Service      // nil at creation
-	cluster map[string]string // its labels
-	onHost  bool              // its tasks are in the host's network
+	current  *api.Service      // nil at creation
+	cluster  map[string]string // its labels
+	onHost   bool              // its tasks are in the host's network
+	replaces bool              // the update replaces its tasks in any case; only set if that decides about its level
 }
 
-// derive finds the policy of a service, and writes it into the spec that is about to be stored. Declare is its
-// inverse. It also settles the service's facts.Record. current is the service to update, nil at creation.
-func (k *Checker) derive(spec *swarm.ServiceSpec, current *api.Service) (warnings []string) {
-	t := derivation{ServiceSpec: spec, current: current, cluster: k.clusterLabels()}
-	if t.wanted() {
-		t.onHost = slices.ContainsFunc(taskNetworks(spec), func(at swarm.NetworkAttachmentConfig) bool { return k.isHostNetwork(at.Target) })
-	}
-	return t.apply()
+// derivationOf describes a spec. current is the service to update, nil at creation.
+func (k *Checker) derivationOf(spec *swarm.ServiceSpec, current *api.Service) derivation {
+	onHost := slices.ContainsFunc(taskNetworks(spec), func(at swarm.NetworkAttachmentConfig) bool { return k.isHostNetwork(at.Target) })
+	return derivation{ServiceSpec: spec, current: current, cluster: k.clusterLabels(), onHost: onHost}
 }
 
 func (k *Checker) clusterLabels() (labels map[string]string) {
@@ -52,17 +47,56 @@ func (k *Checker) clusterLabels() (labels map[string]string) {
 	return labels
 }
 
-// wanted reports whether the service has the preset. One that has got it from the cluster keeps it.
-func (t derivation) wanted() bool {
-	if named := t.Labels[policy.Label]; named != "" {
-		return named == policy.Production
+// level returns the level that the service gets. Defaults restart nothing, so they wait for an update that replaces
+// its tasks anyway, or that takes the user's choice back. They never take Full away.
+func (t derivation) level() policy.Level {
+	if own, chosen := chosenIn(t.Labels); chosen {
+		return own
 	}
-	return t.cluster[policy.Label] == policy.Production || facts.Unset(t.storedLabels()).Has(policy.Preset)
+	stored := policy.Of(t.storedLabels()).Level
+	_, wasChosen := chosenIn(t.storedLabels())
+	if t.current != nil && !wasChosen && (stored == policy.Full || !t.replaces) {
+		return stored
+	}
+	if level, chosen := policy.Named(t.cluster); chosen {
+		return level
+	}
+	if facts.OfCompose(t.Labels) {
+		return policy.Full
+	}
+	return policy.SafeRollouts
 }
 
-// hadPreset reports whether the stored spec has all defaults of the preset.
-func (t derivation) hadPreset() bool { return policy.Of(t.storedLabels()).Level == policy.Full }
+// chosenIn returns the level that the user has written into the labels of a service.
+func chosenIn(labels map[string]string) (level policy.Level, chosen bool) {
+	level, chosen = policy.Named(labels)
+	return level, chosen && (level != policy.Full || !facts.Unset(labels).Has(policy.Preset))
+}
 
+// awaitsReplacement reports whether the service would get another level if the update replaced its tasks.
+func (t derivation) awaitsReplacement() bool {
+	replaced := t
+	replaced.replaces = true
+	return replaced.level() != t.level()
+}
+
+// derives returns the settings that satld chooses. Those of the cluster's preset that restart nothing do not wait.
+func (t derivation) derives(level policy.Level) policy.Settings {
+	_, chosen := chosenIn(t.Labels)
+	switch {
+	case hasJobMode(t.ServiceSpec):
+		return 0
+	case !chosen && policy.Of(t.cluster).Level == policy.Full:
+		return level.Derives() | policy.OfRollouts | policy.OfTraffic
+	}
+	return level.Derives()
+}
+
+// wasFull reports whether the stored spec has the settings of policy.Full.
+func (t derivation) wasFull() bool { return policy.Of(t.storedLabels()).Level == policy.Full }
+
+// apply finds the policy of a service, and writes it into the spec that is about to be stored. Declare is its
+// inverse. It also settles the service's facts.Record.
 func (t derivation) apply() (warnings []string) {
 	if t.TaskTemplate.ContainerSpec == nil {
 		return nil // admitRuntime refuses it
@@ -71,34 +105,54 @@ func (t derivation) apply() (warnings []string) {
 	record := facts.OfRequest(t.ServiceSpec)
 	oneByOne := record.OneByOne || t.asksOneByOne()
 	Declare(t.ServiceSpec)
-	complete := t.wanted() && t.mayReplaceTasks()
-	applies := t.wanted() && !hasJobMode(t.ServiceSpec)
-	record.OneByOne, record.Filled, record.Unset = applies && oneByOne, 0, 0
-	if complete && t.Labels[policy.Label] == "" {
+	level := t.level()
+	derives := t.derives(level)
+	record.OneByOne, record.Filled, record.Unset = derives != 0 && oneByOne, 0, 0
+	if level == policy.Full && t.Labels[policy.Label] == "" {
 		putLabel(&t.Labels, policy.Label, policy.Production)
 		record.Unset = policy.Preset
 	}
 	record.Settle(t.ServiceSpec, t.storedSpec()) // the defaults depend on the user's own settings only
-	if applies {
-		record.Filled = t.fill(complete)
+	record.Filled = t.fill(derives)
+	if level == policy.SafeRollouts {
+		record.Filled |= policy.RolloutRules
 	}
-	if applies && complete {
+	if derives.Has(policy.OfProbe) {
 		record.Unset |= shortenTimes(t.ServiceSpec)
 	}
-	if applies || facts.Unchosen(t.storedLabels()) != 0 {
+	if derives != 0 || facts.Unchosen(t.storedLabels()) != 0 {
 		record.Unset |= t.unsetChoices()
 	}
 	record.Settle(t.ServiceSpec, t.storedSpec())
+	if t.replaces {
+		return t.newLevel(level)
+	}
+	return t.newOrder(record, derives)
+}
+
+// newLevel tells the user that an existing service has got other defaults.
+func (t derivation) newLevel(level policy.Level) []string {
+	if level == policy.Specification {
+		return []string{fmt.Sprintf("service %s now has Swarm's defaults for updates, because the cluster has the preset none", t.Name)}
+	}
+	what := "an update starts the new task first where two may overlap, and rolls back if it fails"
+	if level == policy.Full {
+		what += ", and the probe tells a busy or recovering task from a broken one"
+	}
+	return []string{fmt.Sprintf("service %s now has satld's defaults for what you have left unset: %s. To keep the earlier behaviour, turn them off%s",
+		t.Name, what, how(t.ServiceSpec, remedy.Policy.To(policy.None)))}
+}
+
+// newOrder tells the user that satld has changed an order that it had chosen.
+func (t derivation) newOrder(record facts.Record, derives policy.Settings) []string {
 	switch before := t.storedLabels(); {
-	case !applies:
+	case derives == 0:
 	case policy.Of(before).Derived.Has(policy.UpdateOrder) && record.Unset.Has(policy.UpdateOrder):
-		return []string{fmt.Sprintf("service %s: the preset changes its order to stop-first, because two of its tasks may now conflict: "+
+		return []string{fmt.Sprintf("service %s: satld changes its order to stop-first, because two of its tasks may now conflict: "+
 			"if they do not, set start-first again%s", t.Name, how(t.ServiceSpec, startFirst))}
 	case facts.Unset(before).Has(policy.UpdateOrder) && record.Filled.Has(policy.UpdateOrder):
-		return []string{fmt.Sprintf("service %s: the preset changes its order to start-first: "+
+		return []string{fmt.Sprintf("service %s: satld changes its order to start-first: "+
 			"if two of its tasks must never run at once, set stop-first%s", t.Name, how(t.ServiceSpec, stopFirst))}
-	case complete && !t.hadPreset():
-		return t.overruled()
 	}
 	return nil
 }
@@ -164,53 +218,18 @@ func (t derivation) unsetChoices() (unset policy.Settings) {
 	return unset
 }
 
-// fill writes the defaults that apply, and returns them. Those of the tasks need complete.
-func (t derivation) fill(complete bool) (filled policy.Settings) {
+// fill writes those of some defaults that apply, and returns them.
+func (t derivation) fill(some policy.Settings) (filled policy.Settings) {
 	for _, d := range derivedSettings {
-		if d.ofTasks && !complete {
-			continue
-		}
-		if d.applies(t) && d.fill(t.ServiceSpec) {
+		if some.Has(d.name) && d.applies(t) && d.fill(t.ServiceSpec) {
 			filled |= d.name
 		}
 	}
 	return filled
 }
 
-// mayReplaceTasks reports whether the preset may change the tasks' template. The cluster's preset restarts nothing,
-// so it waits for an update that replaces the tasks anyway.
-func (t derivation) mayReplaceTasks() bool {
-	if t.current == nil || policy.Of(t.Labels).Level == policy.Full || t.hadPreset() {
-		return true
-	}
-	if t.TaskTemplate.ForceUpdate != t.current.Spec.Task.ForceUpdate {
-		return true
-	}
-	name, digest, _ := strings.Cut(t.TaskTemplate.ContainerSpec.Image, "@")
-	oldName, oldDigest, _ := strings.Cut(objects.ImageOf(t.current.Spec.Task), "@")
-	if digest != "" && oldDigest != "" {
-		return digest != oldDigest
-	}
-	return strings.TrimSuffix(name, ":latest") != strings.TrimSuffix(oldName, ":latest")
-}
-
-// overruled warns of Docker's defaults in the spec. Clients fill these in, so the user may not have chosen them.
-func (t derivation) overruled() []string {
-	var changes []remedy.Change
-	if t.mayOverlap() && !startsFirst(t.UpdateConfig) {
-		changes = append(changes, startFirst)
-	}
-	if t.UpdateConfig.FailureAction == swarm.UpdateFailureActionPause {
-		changes = append(changes, remedy.FailureAction.To(swarm.UpdateFailureActionRollback))
-	}
-	if len(changes) == 0 {
-		return nil
-	}
-	return []string{fmt.Sprintf("service %s keeps its own settings for updates; to get those of the preset, set them%s", t.Name, how(t.ServiceSpec, changes...))}
-}
-
 // hasJobMode reports whether a service has numbered runs instead of rollouts, so that other settings apply. A
-// migration has rollouts, and keeps its preset: a change of its tasks would run it again.
+// migration has rollouts, and keeps its policy: a change of its tasks would run it again.
 func hasJobMode(spec *swarm.ServiceSpec) bool { return traits.RequestLifetime(spec) == traits.JobMode }
 
 // putLabel sets a label in a map, which may be nil.

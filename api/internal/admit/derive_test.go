@@ -17,7 +17,10 @@ import (
 	"satld/internal/model/policy"
 )
 
-var production = map[string]string{policy.Label: policy.Production}
+var (
+	production = map[string]string{policy.Label: policy.Production}
+	none       = map[string]string{policy.Label: policy.None}
+)
 
 // presetSpec returns a service with further fields of its container and of itself, as JSON.
 func presetSpec(t *testing.T, container, service string) *swarm.ServiceSpec {
@@ -124,14 +127,14 @@ func TestPresetSaysWhenItDropsStartFirst(t *testing.T) {
 }
 
 func TestPresetOfClusterRestartsNothing(t *testing.T) {
-	old, shown := storeWithPreset(t, presetSpec(t, presetProbe, ""), nil, nil)
+	old, shown := storeWithPreset(t, presetSpec(t, presetProbe, ""), nil, none)
 	service, shown := storeWithPreset(t, shown, old, production)
 	if service.Spec.Task.String() != old.Spec.Task.String() || !startsFirst(shown.UpdateConfig) {
 		t.Errorf("an update of something else: %v", &service.Spec)
 	}
-	shown.TaskTemplate.ContainerSpec.Image = "app:2"
-	if _, shown = storeWithPreset(t, shown, service, production); !policy.Of(shown.Labels).Probe.ShortTimes || !policy.Of(shown.Labels).Derived.Has(policy.StartLimit) {
-		t.Errorf("with a new image: %v", shown.Labels)
+	derivation{ServiceSpec: shown, current: service, cluster: production, replaces: true}.apply()
+	if !policy.Of(shown.Labels).Probe.ShortTimes || !policy.Of(shown.Labels).Derived.Has(policy.StartLimit) {
+		t.Errorf("with new tasks: %v", shown.Labels)
 	}
 }
 

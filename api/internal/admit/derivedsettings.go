@@ -33,7 +33,7 @@ type derivedSetting struct {
 	setting
 }
 
-// derivedSettings is the table of docs/reference/health/preset.md.
+// derivedSettings is the table of docs/reference/health/defaults.md.
 var derivedSettings = []derivedSetting{
 	{policy.Eject, clusterAllows(healthcheck.LabelEject), serviceLabel(healthcheck.LabelEject, "true")},
 	{policy.NameVIP, derivation.wantsVirtualIP, serviceLabel(swarmspec.LabelNameVIP, "true")},
@@ -52,10 +52,9 @@ var derivedSettings = []derivedSetting{
 
 // setting is one value in a spec.
 type setting struct {
-	fill    func(*swarm.ServiceSpec) bool // sets it, unless it is set or would contradict others
-	remove  func(*swarm.ServiceSpec)      // unsets it, unless it has another value
-	reset   func(*swarm.ServiceSpec)      // likewise for the value that the store makes of an unset one; nil if there is none
-	ofTasks bool                          // a change replaces them
+	fill   func(*swarm.ServiceSpec) bool // sets it, unless it is set or would contradict others
+	remove func(*swarm.ServiceSpec)      // unsets it, unless it has another value
+	reset  func(*swarm.ServiceSpec)      // likewise for the value that the store makes of an unset one; nil if there is none
 }
 
 func field[T comparable](of func(*swarm.ServiceSpec) *T, value T) setting {
@@ -92,7 +91,10 @@ func rollout(c **swarm.UpdateConfig) *swarm.UpdateConfig {
 }
 
 func serviceLabel(name, value string) setting {
-	valid := func(s *swarm.ServiceSpec) bool { return name != restart.LabelMaxDelay || admitBackoff(s) == nil }
+	// A growing delay must not let failures leave the user's window before they reach the limit.
+	valid := func(s *swarm.ServiceSpec) bool {
+		return name != restart.LabelMaxDelay || admitBackoff(s) == nil && windowWarning(s) == ""
+	}
 	return label(func(s *swarm.ServiceSpec) *map[string]string { return &s.Labels }, name, value, valid)
 }
 
@@ -101,9 +103,7 @@ func probeLabel(name, value string) setting {
 		_, err := healthcheck.Resolve(probeSpec(s))
 		return err == nil
 	}
-	l := label(func(s *swarm.ServiceSpec) *map[string]string { return &s.TaskTemplate.ContainerSpec.Labels }, name, value, valid)
-	l.ofTasks = true
-	return l
+	return label(func(s *swarm.ServiceSpec) *map[string]string { return &s.TaskTemplate.ContainerSpec.Labels }, name, value, valid)
 }
 
 func label(of func(*swarm.ServiceSpec) *map[string]string, name, value string, valid func(*swarm.ServiceSpec) bool) setting {
@@ -137,7 +137,7 @@ func (t derivation) wantsVirtualIP() bool {
 		return false
 	}
 	if t.cluster[swarmspec.LabelNameVIP] == "true" {
-		// The user's choice applies without a label. Only a database needs the preset's, which bypasses the virtual IP.
+		// The user's choice applies without a label. Only a database needs satld's, which bypasses the virtual IP.
 		_, hasData := t.description().Written()
 		return hasData
 	}
@@ -181,7 +181,7 @@ func (t derivation) recoversData() bool {
 		return false
 	}
 	// The choice of start-first alone must not replace the tasks, which would run two of them on the data.
-	recovered := t.hadPreset() && t.keepsMounts() && policy.Of(t.storedLabels()).Derived.Has(policy.Recovery)
+	recovered := t.wasFull() && t.keepsMounts() && policy.Of(t.storedLabels()).Derived.Has(policy.Recovery)
 	return recovered || !t.updatesStartFirst()
 }
 
@@ -189,7 +189,7 @@ func (t derivation) isSoleWithData() bool {
 	if !t.recoversData() || t.Mode.Global != nil {
 		return false
 	}
-	if t.hadPreset() && t.keepsMounts() { // scaling must not replace tasks
+	if t.wasFull() && t.keepsMounts() { // scaling must not replace tasks
 		had := policy.Of(t.storedLabels()).Derived.Has(policy.ReplaceAfter)
 		if had || t.keepsProbeLabels() {
 			return had

@@ -3,10 +3,8 @@
 package admit
 
 import (
-	"cmp"
 	"fmt"
 
-	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
@@ -20,9 +18,6 @@ import (
 // gapWarnings warns if an update replaces the only task of a service, and stops it first.
 func (c *Change) gapWarnings() []string {
 	warning := c.guessedGapWarning()
-	if c.request.isDeploy {
-		warning = cmp.Or(c.gapWarning(), warning)
-	}
 	if warning == "" {
 		return nil
 	}
@@ -30,22 +25,6 @@ func (c *Change) gapWarnings() []string {
 		return nil
 	}
 	return []string{warning}
-}
-
-// gapWarning names the preset if replacing the only task of a service would stop it before its successor starts, and the
-// preset would not. Otherwise it returns "".
-func (c *Change) gapWarning() string {
-	next := c.Next
-	choseOrder := cmp.Or(c.spec.UpdateConfig, &swarm.UpdateConfig{}).Order != ""
-	chosePreset := cmp.Or(next.Annotations.Labels[policy.Label], c.k.clusterLabels()[policy.Label]) != "" // or none
-	if r := next.GetReplicated(); choseOrder || chosePreset || r != nil && r.Replicas != 1 {
-		return ""
-	}
-	d := c.traitsOf(next, c.seenBefore())
-	if d.Order != traits.StopFirst || d.Overlap != traits.Freely || d.Lifetime.IsJob() || c.runningTasks() != 1 {
-		return ""
-	}
-	return gapText(next) + ". To avoid that, choose the preset" + howFor(next, remedy.Preset.To(policy.Production))
 }
 
 // guessedGapWarning names the setting that avoids the gap, if satld stops the only task of a service first on a

@@ -60,7 +60,7 @@ func TestNewServiceHasOnlyTheMarkThatRelease070Compares(t *testing.T) {
 	spec, ofRelease := presetSpec(t, presetProbe, ""), presetSpec(t, presetProbe, "")
 	markAsToday(spec)
 	markAsRelease070(ofRelease)
-	service, _ := storeWithPreset(t, spec, nil, nil)
+	service, _ := storeWithPreset(t, spec, nil, none)
 	want, err := storedSpec(ofRelease)
 	if err != nil {
 		t.Fatal(err)

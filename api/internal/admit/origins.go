@@ -33,7 +33,7 @@ type origins struct {
 // nil if there is none yet.
 func (k *Checker) Settings(spec *swarm.ServiceSpec, probe healthcheck.Policy, service *api.Service) []satl.Setting {
 	o, cluster := origins{ServiceSpec: spec}, k.clusterLabels()
-	o.addLabel("preset", policy.Label, policy.None, policy.Preset, cluster)
+	o.addLevel(cluster)
 	if probe.Probed && !probe.Settings.Readiness {
 		image, _ := imageConfig(spec.TaskTemplate.ContainerSpec.Image, k.Images)
 		o.addProbe(probe.Settings, image.Healthcheck)
@@ -60,12 +60,20 @@ func (o *origins) add(name, value string, setting policy.Settings, inSpec bool, 
 	case !inSpec:
 	case !facts.Unchosen(o.Labels).Has(setting):
 		origin = satl.FromSpec
-	case setting == policy.Preset:
-		origin = satl.FromCluster
 	default:
 		origin = satl.FromPolicy
 	}
 	o.list = append(o.list, satl.Setting{Name: name, Value: value, Origin: origin})
+}
+
+func (o *origins) addLevel(cluster map[string]string) {
+	level, origin := policy.Of(policy.Inherited(o.Labels, cluster)).Level, satl.FromDefault
+	if _, chosen := chosenIn(o.Labels); chosen {
+		origin = satl.FromSpec
+	} else if cluster[policy.Label] == level.String() {
+		origin = satl.FromCluster
+	}
+	o.list = append(o.list, satl.Setting{Name: "preset", Value: level.String(), Origin: origin})
 }
 
 // addLabel adds a label of the service, for which the cluster may have a default.

@@ -214,22 +214,6 @@ func rebalanceWarning(spec *swarm.ServiceSpec) string {
 		"if two copies may run for a moment, start the new one first%s", spec.Name, orchestrator.LabelRebalance, how(spec, startFirst))
 }
 
-// singleReplicaWarnings warns if a profile suggests that a bad version cannot go live, but the default order stops
-// the only task before its successor is probed. It does not advise start-first where two tasks would conflict.
-func singleReplicaWarnings(spec *swarm.ServiceSpec, profile healthcheck.Profile) []string {
-	m := spec.Mode
-	switch {
-	case profile != healthcheck.Automatic && profile != healthcheck.Manual && profile != healthcheck.Gate:
-	case m.Global != nil, traits.RequestLifetime(spec).IsJob(), m.Replicated != nil && m.Replicated.Replicas != nil && *m.Replicated.Replicas != 1:
-	case spec.UpdateConfig != nil && spec.UpdateConfig.Order != "":
-	case traits.OfRequest(spec).Overlap != traits.Freely, canariesOf(spec.Labels).Count > 0:
-	default:
-		return []string{fmt.Sprintf("service %s has one replica and no update order: an update stops its task first, so a bad version takes it offline; "+
-			"start the new task first%s", spec.Name, how(spec, startFirst))}
-	}
-	return nil
-}
-
 // sharedVolumeWarning warns if order start-first runs two tasks with the same data.
 func sharedVolumeWarning(spec *swarm.ServiceSpec) string {
 	data, writes := traits.OfRequest(spec).Written()

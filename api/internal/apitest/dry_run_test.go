@@ -57,7 +57,6 @@ func (f *fixture) storeContent(t *testing.T) string {
 func TestDryRunWarnsLikeTheDeploy(t *testing.T) {
 	const busyPort, claimedPort = 8081, 8082
 	const ownData = `"Mounts":[{"Type":"volume","Source":"data-{{.Task.Slot}}","Target":"/data"}],`
-	const gate = `"Labels":{"satl.health.profile":"gate","satl.health.tcp":"80"},`
 	jailAddr := netip.MustParseAddr("192.0.2.7")
 	claims, err := portclaims.Report{
 		Addrs: []netip.Addr{jailAddr}, Claims: []portclaims.Claim{{By: "jail www", First: claimedPort, Last: claimedPort, Addrs: []netip.Addr{jailAddr}}},
@@ -71,13 +70,11 @@ func TestDryRunWarnsLikeTheDeploy(t *testing.T) {
 		network string // the deploy creates it
 	}{
 		"healthcheck":                   {next: shopService{spec: publishes(8080, "ingress")}},
-		"keeps its own settings":        {next: shopService{labels: `"satl.preset":"production",`, spec: `"UpdateConfig":{"Order":"stop-first"},`}},
 		"which does not exist yet":      {next: shopService{labels: `"satl.health.requires":"db",`}},
 		"is in use by a process":        {next: shopService{spec: publishes(busyPort, "ingress")}},
 		"jail www":                      {next: shopService{spec: publishes(claimedPort, "ingress")}},
 		"ports are discarded":           {next: shopService{task: inNetwork("host"), spec: publishes(8080, "host")}},
 		"gets access to its host":       {next: shopService{task: inNetwork("host")}},
-		"and no update order":           {next: shopService{container: gate}},
 		"each canary needs a free node": {next: shopService{labels: `"satl.update.canaries":"1",`, spec: publishes(8080, "host")}},
 		"does not have the device": {
 			next: shopService{container: `"Labels":{"satl.options":"{\"devices\":[{\"PathOnHost\":\"/dev/absent\",\"PathInContainer\":\"/dev/absent\",\"CgroupPermissions\":\"rwm\"}]}"},`},

@@ -31,7 +31,6 @@ func (in Input) overloaded(t *api.Task) *satl.Problem {
 		p.Advice = fmt.Sprintf("Other tasks pass in time, so this one is withdrawn. It is not replaced while it passes. If it stays slow, see %s, or restart the tasks with %s.",
 			command("service", "logs", t.ID), in.words().Restart())
 	}
-	p.Advice += in.suggestPreset(t)
 	return p
 }
 
@@ -80,14 +79,6 @@ func (in Input) latePasses() (evidence []string) {
 		evidence = append(evidence, fmt.Sprintf("tasks that were stopped for their health although they passed late: %d", killed))
 	}
 	return evidence
-}
-
-// suggestPreset returns a space and the advice for a task that may be busy, or "" if it has the preset.
-func (in Input) suggestPreset(t *api.Task) string {
-	if policy.Of(t.ServiceAnnotations.Labels).Probe.WeighsLoad {
-		return ""
-	}
-	return " To keep satld from replacing busy tasks, give it the preset" + in.how(remedy.Preset.To(policy.Production))
 }
 
 // addCapacity returns the advice for a service that has too little.

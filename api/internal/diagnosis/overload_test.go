@@ -32,8 +32,8 @@ func TestAdviceForSlowProbes(t *testing.T) {
 		"starved":                   {condition: starved, evidence: timesOut, want: node, not: "hangs"},
 		"starved, without evidence": {condition: starved, want: node, not: scale},
 		"starved, but broken":       {condition: starved, evidence: exited(1, ""), want: "exit code 1", not: node},
-		"a command":                 {condition: failing, evidence: timesOut, want: "--preset production", not: node},
-		"a command with the preset": {condition: failing, evidence: timesOut, preset: true, want: "hangs", not: "--preset"},
+		"a command":                 {condition: failing, evidence: timesOut, want: "load may be the reason", not: node},
+		"a command with the preset": {condition: failing, evidence: timesOut, preset: true, want: "hangs", not: "load may be"},
 	} {
 		w := newWorld()
 		w.command("CMD", "check")

@@ -20,6 +20,7 @@ import (
 	"satld/healthcheck/taskhealth"
 	"satld/internal/host/program"
 	"satld/internal/model/condition"
+	"satld/internal/model/policy"
 	"satld/internal/model/remedy"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
@@ -221,9 +222,9 @@ func (f failingProbe) explainTimeout(p *satl.Problem) {
 		p.Advice += fmt.Sprintf(" See how long it takes with %s.", command("health", "try", f.in.name(), f.flag("timeout"), short(patient)))
 	}
 	p.Advice += f.longerStart()
-	if advice := f.in.suggestPreset(f.task); advice != "" && f.Kind == healthcheck.Exec && f.hasPassed() {
+	if !policy.Of(f.task.ServiceAnnotations.Labels).Probe.WeighsLoad && f.Kind == healthcheck.Exec && f.hasPassed() {
 		// Unless its load is weighed, no late probe reports whether it is only busy.
-		p.Advice += " It has passed before, so load may be the reason." + advice
+		p.Advice += " It has passed before, so load may be the reason."
 	}
 }
 

@@ -30,7 +30,7 @@ func (h *Handler) healthExplain(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	spec.Name = cmp.Or(spec.Name, "unnamed")
-	admitted, err := h.Admit.Complete(&spec, nil)
+	admitted, err := h.Admit.Complete(r.Context(), &spec, nil)
 	if err != nil {
 		return err
 	}

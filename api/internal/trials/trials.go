@@ -58,7 +58,7 @@ func (h *Handler) try(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	spec, warnings, err := h.probesOf(view.Service, in.Spec)
+	spec, warnings, err := h.probesOf(r.Context(), view.Service, in.Spec)
 	if err != nil {
 		return err
 	}
@@ -98,11 +98,11 @@ func (h *Handler) view(ctx context.Context, name string) (objects.ServiceView, e
 }
 
 // probesOf returns the probes that an update to changed would give a service's tasks. For nil, they are its own.
-func (h *Handler) probesOf(svc *api.Service, changed *swarm.ServiceSpec) (spec healthcheck.Spec, warnings []string, err error) {
+func (h *Handler) probesOf(ctx context.Context, svc *api.Service, changed *swarm.ServiceSpec) (spec healthcheck.Spec, warnings []string, err error) {
 	stored := svc.Spec
 	if changed != nil {
 		changed.Name = cmp.Or(changed.Name, stored.Annotations.Name)
-		admitted, err := h.Admit.Complete(changed, svc)
+		admitted, err := h.Admit.Complete(ctx, changed, svc)
 		if err != nil {
 			return spec, nil, err
 		}

@@ -147,13 +147,9 @@ func (c Completer) Complete(spec *swarm.ServiceSpec) {
 	if len(s.Expose) > 0 || c.project.hasDependent(s.Name) {
 		facts.MarkHasClients(spec)
 	}
-	deployed, rules := c.deployed[spec.Name], c.probeRules(spec)
-	allowStart(spec, deployed, rules)
-	keepPresetTimes(spec, deployed, rules)
+	allowStart(spec, c.deployed[spec.Name])
+	shortenInherited(spec, c.deployed[spec.Name])
 	facts.StateOneByOne(spec, isOneByOne(s.Deploy))
-	if deployed == nil && !rules.ShortTimes {
-		warnOfProbeDefaults(s.Name, spec)
-	}
 	if len(s.DNSOpts) > 0 {
 		container.DNSConfig = cmp.Or(container.DNSConfig, &swarm.DNSConfig{})
 		container.DNSConfig.Options = s.DNSOpts

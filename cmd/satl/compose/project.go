@@ -17,7 +17,6 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"satld/cmd/satl/internal/fileline"
-	"satld/internal/model/policy"
 	"satld/internal/model/reason"
 	"satld/internal/model/taskopts"
 )
@@ -30,8 +29,6 @@ type Project struct {
 	IsStackFile bool
 	// Invalid is why Compose refuses the file, if `compose` has read it as a stack file instead.
 	Invalid error
-	// ClusterLevel is what the cluster gives to new services.
-	ClusterLevel policy.Level
 
 	model       *types.Project      // also has what a stack file cannot express
 	annotated   map[string][]string // see labelAnnotations

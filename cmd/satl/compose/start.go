@@ -10,7 +10,6 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/docker/api/types/swarm"
-	"github.com/sirupsen/logrus"
 
 	"satld/internal/model/depends"
 	"satld/internal/model/facts"
@@ -23,22 +22,14 @@ const (
 	dockerRetries  = 3
 )
 
-// probeRules returns those that a service is known to get.
-func (c Completer) probeRules(spec *swarm.ServiceSpec) policy.Probe {
-	if spec.Labels[policy.Label] == "" && c.deployed[spec.Name] == nil {
-		return c.project.ClusterLevel.Grants().Probe
-	}
-	return policy.Of(spec.Labels).Probe
-}
-
 // allowStart tells the daemon to give a healthcheck as much time as Docker does. deployed is the service's current spec, or nil.
-func allowStart(spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec, rules policy.Probe) {
+func allowStart(spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec) {
 	hc := spec.TaskTemplate.ContainerSpec.Healthcheck
 	if hc == nil || len(hc.Test) < 2 {
 		return
 	}
 	facts.MarkDockerTimes(spec)
-	if rules.ShortTimes || hc.StartPeriod != 0 || deployed == nil || deployed.Healthcheck == nil {
+	if policy.Of(spec.Labels).Probe.ShortTimes || hc.StartPeriod != 0 || deployed == nil || deployed.Healthcheck == nil {
 		return
 	}
 	if hasLabelBelow(spec.TaskTemplate.ContainerSpec.Labels, "satl.health.") {
@@ -51,26 +42,15 @@ func allowStart(spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec, rules po
 	}
 }
 
-// warnOfProbeDefaults says that the probe of a published service gets stricter defaults than in Docker Compose.
-func warnOfProbeDefaults(name string, spec *swarm.ServiceSpec) {
-	hc := spec.TaskTemplate.ContainerSpec.Healthcheck
-	published := spec.EndpointSpec != nil && len(spec.EndpointSpec.Ports) > 0
-	if !published || hc == nil || len(hc.Test) < 2 {
-		return
-	}
-	if hc.Interval == 0 || hc.Timeout == 0 || hc.Retries == 0 {
-		logrus.Warnf("services.%s.healthcheck: because it publishes a port, what it leaves unset of interval, timeout and retries "+
-			"is stricter than in Docker Compose: see 'satl health explain %s'", name, spec.Name)
-	}
-}
-
 const labelInherit = "satl.health.inherit"
 
-// keepPresetTimes gives an inherited probe the times of the preset instead of Docker's, if the service has these or is to get them.
-func keepPresetTimes(spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec, rules policy.Probe) {
+// shortenInherited gives an inherited probe satld's times instead of Docker's, unless that would replace the tasks
+// of an unchanged file, or the file has turned satld's defaults off.
+func shortenInherited(spec *swarm.ServiceSpec, deployed *swarm.ContainerSpec) {
 	labels := spec.TaskTemplate.ContainerSpec.Labels
-	hasThem := deployed != nil && deployed.Labels[labelInherit] == "auto" && spec.Labels[policy.Label] == ""
-	if labels[labelInherit] == "docker" && (hasThem || rules.ShortTimes) {
+	level, chosen := policy.Named(spec.Labels)
+	hasDockers := deployed != nil && deployed.Labels[labelInherit] == "docker"
+	if labels[labelInherit] == "docker" && (level == policy.Full || !chosen && !hasDockers) {
 		labels[labelInherit] = "auto"
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 // This file has the evidence on which a new task takes over its predecessor's traffic.
 //
-// Rules: docs/reference/health/rollouts.md, "With the preset".
+// Rules: docs/reference/health/rollouts.md, "Proving a release".
 
 // weighEvidence brings Accepts and Struggled up to date.
 func (s *step) weighEvidence() {

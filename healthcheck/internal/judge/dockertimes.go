@@ -14,7 +14,7 @@ import (
 
 // This file lets a task become healthy that would under Docker's times, although satld probes it more often and more strictly.
 //
-// Rules: docs/reference/health/preset.md, "Docker's times".
+// Rules: docs/reference/health/defaults.md, "Docker's times".
 
 const (
 	// MaxStart keeps sums with the time of a start from overflowing.

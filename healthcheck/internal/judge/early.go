@@ -11,7 +11,7 @@ import (
 
 // This file probes a starting task between its regular probes, while it listens. Only a pass counts.
 //
-// Rules: docs/reference/health/preset.md, "Early probes".
+// Rules: docs/reference/health/defaults.md, "Early probes".
 
 const (
 	// The wait for the next look is the task's age divided by earlyBackoff, and at least minEarlyWait. So a task that

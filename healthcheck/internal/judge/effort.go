@@ -14,7 +14,7 @@ import (
 
 // This file tells a recovery from a hang: a recovery uses the CPU or the disk, or waits for them.
 //
-// Rules: docs/reference/health/preset.md, "Time to recover".
+// Rules: docs/reference/health/defaults.md, "Time to recover".
 
 // How long a failing task may rest until it counts as idle. With a probe that times out every 8 s, the first
 // sample is from the first failure, and the fourth failure, 24 s later, ends the wait.

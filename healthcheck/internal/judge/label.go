@@ -13,7 +13,7 @@ import (
 // This file checks the health label of a task's image. Its results reach neither the traffic nor the health that
 // Docker's clients see, because proxies route by that.
 //
-// Rules: docs/reference/health/preset.md, "The image's health label".
+// Rules: docs/reference/health/defaults.md, "The image's health label".
 
 func (s *step) beginLabel() {
 	s.label = advisory.Watch{State: s.label.State}

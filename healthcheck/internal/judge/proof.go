@@ -11,7 +11,7 @@ import (
 
 // This file gives a rollout the passes that it wants as proof.
 //
-// Rules: docs/reference/health/rollouts.md, "With the preset".
+// Rules: docs/reference/health/rollouts.md, "Proving a release".
 
 const (
 	// The first proofPasses passes are at most proofInterval apart, so that they cover the derived monitor time.

@@ -13,7 +13,7 @@ import (
 
 // This file keeps the derived minutes for tasks that may be starting or recovering.
 //
-// Rules: docs/reference/health/preset.md, "Time to recover".
+// Rules: docs/reference/health/defaults.md, "Time to recover".
 
 const (
 	// steadyErrors is how long a starting task must answer with errors until it counts as broken.

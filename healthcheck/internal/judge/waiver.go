@@ -11,7 +11,7 @@ import (
 // This file lets a task run without a probe that satld has taken from its image. That may be meant for
 // another program, such as the web server with which a worker shares its image.
 //
-// Rules: docs/reference/health/preset.md, "The image's probe".
+// Rules: docs/reference/health/defaults.md, "The image's probe".
 
 // waives reports whether a failure ends the wait for the first pass of an optional probe.
 func (p *Probe) waives(f finding.Finding) bool {

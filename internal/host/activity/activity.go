@@ -2,7 +2,7 @@
 
 // Package activity reports whether a container works, as a database does that replays its log, or only waits.
 //
-// Rules: docs/reference/health/preset.md, "Time to recover".
+// Rules: docs/reference/health/defaults.md, "Time to recover".
 package activity
 
 import (

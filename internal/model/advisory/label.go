@@ -4,7 +4,7 @@
 // their supervisor hides the crashes of their program. But the label's URL may need a login, or move after the setup.
 // So it is no probe: it only feeds the status and judges updates, and never withdraws or replaces a task.
 //
-// Rules: docs/reference/health/preset.md, "The image's health label".
+// Rules: docs/reference/health/defaults.md, "The image's health label".
 package advisory
 
 import (

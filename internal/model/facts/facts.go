@@ -7,7 +7,7 @@
 // in other settings, and each such mark has one reader here. Stopped and Filled are stored in their released forms
 // alone: earlier clients and managers edit these, so a second copy could only disagree.
 //
-// Rules: docs/reference/compose.md and docs/reference/health/preset.md.
+// Rules: docs/reference/compose.md and docs/reference/health/defaults.md.
 package facts
 
 import (

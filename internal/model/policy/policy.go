@@ -3,7 +3,7 @@
 // Package policy says what satld does for a service beyond the specification and Swarm. Admission derives a policy for
 // each revision, and stores it with the spec. The leader copies it to each task. All other code reads it with Of.
 //
-// Rules: docs/reference/health/preset.md.
+// Rules: docs/reference/health/defaults.md.
 package policy
 
 import "maps"
@@ -33,11 +33,15 @@ type Policy struct {
 
 // Of returns the policy in the labels of a service, or a task's copy of them.
 func Of(labels map[string]string) Policy {
-	level := Specification
-	if labels[Label] == Production {
-		level = Full
+	p := Policy{Derived: Listed(labels[LabelDerived], "")}
+	switch {
+	case labels[Label] == Production:
+		p.Level = Full
+	case p.Derived.Has(RolloutRules):
+		p.Level = SafeRollouts
 	}
-	return Policy{Level: level, Rules: level.Grants(), Derived: Listed(labels[LabelDerived], "")}
+	p.Rules = p.Grants()
+	return p
 }
 
 // Inherited returns the labels of a service, with those of its cluster that apply to running tasks at once.
@@ -62,20 +66,40 @@ type Level int
 // The levels.
 const (
 	Specification Level = iota // with Swarm's rollouts
-	Full
+	Full                       // the default of a Compose project
+	SafeRollouts               // the default of other services, whose probes keep the specification's verdicts
 )
+
+// Named returns the level that Label has chosen in the labels of a service or a cluster.
+func Named(labels map[string]string) (level Level, chosen bool) {
+	if labels[Label] == Production {
+		return Full, true
+	}
+	return Specification, labels[Label] == None
+}
+
+// String returns the name of a level for users.
+func (l Level) String() string {
+	return [...]string{Specification: None, Full: Production, SafeRollouts: "safe-rollouts"}[l]
+}
 
 // Grants returns the rules of a level.
 func (l Level) Grants() Rules {
 	if l == Specification {
 		return Rules{}
 	}
+	all := l == Full
 	return Rules{
-		Probe:   Probe{WeighsLoad: true, Early: true, ImageLabel: true, ShortTimes: true},
+		Probe:   Probe{WeighsLoad: all, Early: all, ImageLabel: all, ShortTimes: all},
 		Rollout: Rollout{Proves: true, KeepsMajority: true},
-		Restart: Restart{StandsIn: true, ExcusesStarts: true, AwaitsSchedule: true},
+		Restart: Restart{StandsIn: all, ExcusesStarts: all, AwaitsSchedule: true},
 		Traffic: Traffic{WatchesSockets: true},
 	}
+}
+
+// Derives returns the settings that satld chooses at a level.
+func (l Level) Derives() Settings {
+	return [...]Settings{Full: OfRollouts | OfTraffic | OfProbe, SafeRollouts: OfRollouts}[l]
 }
 
 // Rules are the parts of a policy that no setting of a spec expresses. With the zero value, none applies.

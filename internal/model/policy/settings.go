@@ -28,20 +28,28 @@ const (
 	StartLimit
 	ReadyStartLimit
 	ReplaceAfter
+	RolloutRules // the mark of SafeRollouts, which Label cannot name
 
 	// Only facts.Record.Unset lists the following. In LabelDerived, they would make an unchanged file a new revision.
-	Preset // Label is the cluster's
+	Preset // Label is a default
 	Interval
 	Timeout
 	Retries
 	Parallelism // each value of 1
 )
 
+// The groups of settings.
+const (
+	OfRollouts = MaxDelay | UpdateOrder | FailureAction | UpdateMonitor | RollbackOrder | RollbackMonitor
+	OfTraffic  = Eject | NameVIP
+	OfProbe    = Inherit | Recovery | StartLimit | ReadyStartLimit | ReplaceAfter // a change replaces the tasks
+)
+
 // settingNames never change, and keep their order: a spec with another list would be a new revision.
 var settingNames = []string{
 	"eject", "dns-vip", "restart-max-delay", "update-order", "update-failure-action", "update-monitor", "rollback-order",
 	"rollback-monitor", "health-inherit", "health-start-limit-data", "health-start-limit", "ready-start-limit", "health-replace-after",
-	"preset", "health-interval", "health-timeout", "health-retries", "parallelism",
+	"rollout-rules", "preset", "health-interval", "health-timeout", "health-retries", "parallelism",
 }
 
 // Has reports whether the set has any of some settings.

@@ -29,7 +29,7 @@ const (
 	ReadyPass
 	ReadyStartLimit
 	Requires
-	Preset
+	Policy
 	FailOpen
 	NotReady
 	MemoryLimit
@@ -83,7 +83,7 @@ var spellings = [SettingCount]spelling{
 	ReadyPass:       {flag: "--ready-pass %s", key: "labels/satl.ready.http.pass"},
 	ReadyStartLimit: {flag: "--ready-start-limit %s", key: "labels/satl.ready.start-limit"},
 	Requires:        {flag: "--health-requires %s", key: "deploy/labels/satl.health.requires"},
-	Preset:          {flag: "--preset %s", key: "deploy/labels/satl.preset"},
+	Policy:          {flag: "--preset %s", key: "deploy/labels/satl.preset"},
 	FailOpen:        {flag: "--fail-open", key: "deploy/labels/satl.traffic.fail-open", value: "true"},
 	NotReady:        {flag: "--label-add satl.dns.not-ready=true", key: "deploy/labels/satl.dns.not-ready", value: "true"},
 	MemoryLimit:     {flag: "--limit-memory %s", key: "deploy/resources/limits/memory", plain: true, rival: "mem_limit"},

@@ -87,7 +87,6 @@ func newCIGuide(t *testing.T) *ciGuide {
 	d := s.Nodes[0]
 	d.Docker("load", "-q", "-i", postgres)
 	loadNginx(d)
-	usePreset(d)
 	for _, name := range []string{"nginx:1", "postgres:17"} { // no lookup leaves the site
 		d.Docker("tag", name, registry+"/"+name)
 	}

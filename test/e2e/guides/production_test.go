@@ -65,7 +65,6 @@ func TestProductionSite(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	usePreset(d)
 	page := harness.ReadTutorial(d, "guides/production-site.md")
 	page.Next("Copy the example", "/usr/local/share/doc/satld", repository)
 	page.Dir = filepath.Join(page.Dir, "site")

@@ -58,12 +58,6 @@ func losesNoRequest(s *harness.Site, port string, do func()) {
 // quickStack is a replacement that shortens the preset's monitor periods.
 var quickStack = []string{"{replicas: 2}", "{replicas: 2, update_config: {monitor: 1s}, rollback_config: {monitor: 1s}}"}
 
-// usePreset turns on the preset, which all guides assume.
-func usePreset(d *harness.Daemon) {
-	d.T.Helper()
-	harness.ReadTutorial(d, "guides/install.md").Run("Use the recommended settings")
-}
-
 var yamlBlock = regexp.MustCompile("(?s)```yaml\n(.*?)```")
 
 // firstYAML returns the first part of a Compose file that a guide shows.
@@ -94,7 +88,6 @@ func TestGuides(t *testing.T) {
 
 	page := harness.ReadTutorial(d, "guides/install.md")
 	page.Run("Check")
-	usePreset(d)
 
 	page = harness.ReadTutorial(d, "guides/first-service.md")
 	shows(t, page.Run("Start", quickStack...), served)
@@ -191,7 +184,6 @@ func TestDatabaseTutorial(t *testing.T) {
 	harness.SkipWithoutPackages(t, err)
 	d := s.Nodes[0]
 	d.Docker("load", "-q", "-i", archive)
-	usePreset(d)
 	page := harness.ReadTutorial(d, "guides/database.md")
 	page.Run("Write the application")
 	// The load needs a port, and a busy machine exceeds the probe's timeout.

@@ -46,7 +46,8 @@ const webDefaults = `{image: "app:1", stop_grace_period: 1s, deploy: {update_con
 var onlyNamed = []remedy.Setting{remedy.ReadyHTTP, remedy.ProcessLimit, remedy.ReservedMemory, remedy.ReservedCPU}
 
 func TestAllAdviceHasACase(t *testing.T) {
-	covered := append(slices.Clone(onlyNamed), remedy.AlwaysRestart) // TestWorkerThatHasLastedFailsTheStatus has that one
+	// TestWorkerThatHasLastedFailsTheStatus and TestExistingProjectTakesTheDefaultsOnce have these.
+	covered := append(slices.Clone(onlyNamed), remedy.AlwaysRestart, remedy.Policy)
 	for _, c := range brokenProjects {
 		covered = append(covered, c.settings...)
 	}

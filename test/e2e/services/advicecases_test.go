@@ -48,20 +48,6 @@ var brokenProjects = []brokenProject{
 		},
 	},
 	{
-		name: "busy", settings: settings{remedy.Preset}, says: "give it the preset",
-		web:     `{` + controlled + `healthcheck: {test: "test ! -e /control/slow || sleep 4", interval: 500ms, timeout: 3s, retries: 1, start_period: 5m, start_interval: 500ms}}`,
-		provoke: slowDown,
-		cured: func(p *adviceProject) {
-			if err := os.Remove(filepath.Join(p.dir, "slow")); err != nil {
-				p.T.Fatal(err)
-			}
-			slowDown(p)
-			p.await("the busy task serves", func(d satl.Diagnosis) bool {
-				return d.Serving == 1 && d.Problem != nil && d.Problem.Kind == satl.Overloaded && !strings.Contains(d.Problem.Advice, "preset")
-			})
-		},
-	},
-	{
 		name: "few", settings: settings{remedy.Replicas}, says: "or add tasks",
 		web: `{` + controlled + `scale: 1, deploy: {labels: {satl.preset: production, satl.dns.not-ready: "true"}},
 			healthcheck: {test: "test ! -e /control/slow || test $$(/app -lookup tasks.web | wc -w) = 2 || sleep 4", interval: 500ms, timeout: 3s, retries: 1}}`,

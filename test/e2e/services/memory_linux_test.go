@@ -64,7 +64,7 @@ func TestWaveFitsTheFreeMemory(t *testing.T) {
 	d.Term()
 	d.Extra = append(d.Extra, memory.Flag())
 	d.Start()
-	d.ExpectSatl(0, "", "service create -d --no-resolve-image --preset production --name web --replicas 8 "+
+	d.ExpectSatl(0, "", "service create -d --no-resolve-image --name web --replicas 8 "+
 		"--health-http /health --health-port 80 app:1 /app -ballast 100 -delay 1s")
 	d.ContainersBySlot("web", 8)
 

@@ -21,7 +21,7 @@ func TestPresetFlags(t *testing.T) {
 
 	file := filepath.Join(t.TempDir(), "compose.yaml")
 	harness.WriteFile(t, file, "services: {dump: {image: 'app:1', deploy: {mode: replicated-job, labels: {satl.schedule: '@every 24h'}}}}")
-	d.ExpectSatl(0, "scheduled", "stack deploy --preset production --resolve-image never --wait-timeout 2m -c "+file+" site")
+	d.ExpectSatl(0, "scheduled", "stack deploy --resolve-image never --wait-timeout 2m -c "+file+" site")
 
 	d.ExpectSatl(0, "", "swarm update --preset production")
 	d.ExpectSatl(0, "", "service create -d --no-resolve-image --name new --update-parallelism 2 app:1")
@@ -57,7 +57,7 @@ func TestPresetFlags(t *testing.T) {
 func TestDockerCLIChoosesOnlyItsFlags(t *testing.T) {
 	harness.Parallel(t)
 	d := harness.Loaded(t)
-	d.Docker("service", "create", "-d", "--no-resolve-image", "--name", "web", "--label", "satl.preset=production", "--replicas", "2", "app:1")
+	d.Docker("service", "create", "-d", "--no-resolve-image", "--name", "web", "--replicas", "2", "app:1")
 	d.Docker("service", "update", "-d", "--no-resolve-image", "--update-delay", "1s", "web")
 	d.Docker("service", "update", "-d", "--no-resolve-image", "--update-monitor", "15s", "web") // the value that satld has derived
 	for _, command := range []string{"service inspect --pretty web", "health explain web"} {
@@ -74,7 +74,7 @@ func TestDockerCLIChoosesOnlyItsFlags(t *testing.T) {
 func TestPresetOverlapsNoBot(t *testing.T) {
 	harness.Parallel(t)
 	d := harness.Loaded(t)
-	d.ExpectSatl(0, "", "service create -d --no-resolve-image --preset production --stop-grace-period 1s --entrypoint sleep --name bot app:1 9999")
+	d.ExpectSatl(0, "", "service create -d --no-resolve-image --stop-grace-period 1s --entrypoint sleep --name bot app:1 9999")
 	awaitFinding := func() {
 		harness.Eventually(t, time.Minute, "the node finds no listener", func() bool {
 			out, _ := d.Satl("status", "bot")
@@ -125,7 +125,7 @@ services:
 `
 	up := func(version int, want string) {
 		harness.WriteFile(t, file, fmt.Sprintf(project, version))
-		d.ExpectSatl(0, want, "compose -p shop -f "+file+" up --preset production --resolve-image never")
+		d.ExpectSatl(0, want, "compose -p shop -f "+file+" up --resolve-image never")
 	}
 	up(1, "shop_scheduler: updates interrupt it, because it publishes no port, and no service depends on it")
 	overlaps, old := map[string]bool{"shop_scheduler": false, "shop_backend": true, "shop_exposed": true, "shop_chosen": true}, map[string]string{}

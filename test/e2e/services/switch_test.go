@@ -32,7 +32,7 @@ func TestTrafficSwitchesAndKeepsTheWayBack(t *testing.T) {
 	harness.Parallel(t)
 	d := harness.Loaded(t)
 	port := d.Port(0)
-	d.ExpectSatl(0, "", fmt.Sprintf("service create -d --no-resolve-image --preset production --name web -p %d:80 "+
+	d.ExpectSatl(0, "", fmt.Sprintf("service create -d --no-resolve-image --name web -p %d:80 "+
 		"--health-http /health --health-timeout 30s --update-monitor 1h app:1 /app", port))
 	old := d.ContainersBySlot("web", 1)[1]
 	d.AwaitResponders("the old task serves", port, old)
@@ -60,7 +60,7 @@ func TestNameLeadsToAServerWithoutAProbeOnceItListens(t *testing.T) {
 	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("network", "create", "-d", "overlay", "--attachable", "back")
-	const create = "service create -d --no-resolve-image --preset production --network back --replicas 2 --name "
+	const create = "service create -d --no-resolve-image --network back --replicas 2 --name "
 	d.ExpectSatl(0, "", create+"web app:1 /app -delay 4s")
 	d.ExpectSatl(0, "", create+fmt.Sprintf("published -p %d:80 app:1 /app -delay 4s", d.Port(0)))
 	services := []string{"web", "published"}
@@ -96,7 +96,7 @@ func TestServerWithoutAProbeGetsTrafficOnceItListens(t *testing.T) {
 	harness.Parallel(t)
 	d := harness.Loaded(t)
 	port := d.Port(0)
-	d.ExpectSatl(0, "", fmt.Sprintf("service create -d --no-resolve-image --preset production --name web -p %d:80 "+
+	d.ExpectSatl(0, "", fmt.Sprintf("service create -d --no-resolve-image --name web -p %d:80 "+
 		"--update-monitor 4s app:1 /app -delay 6s", port))
 	old := d.ContainersBySlot("web", 1)[1]
 	d.AwaitResponders("the old task serves", port, old)

@@ -139,7 +139,7 @@ services:
 		_, text, _ = strings.Cut(strings.Join(strings.Fields(text), " "), "WARNING: ")
 		return text
 	}
-	const gap, advice = "any request to it fails", "satl.preset"
+	const gap = "any request to it fails"
 	free := int(testutil.FreePort(t))
 	write(1, free, "")
 	if got := warning("compose", "up"); strings.Contains(got, gap) {
@@ -153,12 +153,9 @@ services:
 		t.Errorf("a chosen order gets a warning: %s", got)
 	}
 	write(2, free, "")
-	if got := warning("compose", "up", "--dry-run", "--preset", "production"); strings.Contains(got, gap) {
-		t.Errorf("the preset gets a warning: %s", got)
-	}
 	for _, flag := range []string{"--dry-run", "--wait"} {
-		if got := warning("compose", "up", flag); !strings.Contains(got, gap) || !strings.Contains(got, advice) {
-			t.Errorf("up %s does not name the preset: %s", flag, got)
+		if got := warning("compose", "up", flag); strings.Contains(got, gap) {
+			t.Errorf("up %s warns of the default order: %s", flag, got)
 		}
 	}
 

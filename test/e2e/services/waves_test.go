@@ -17,7 +17,7 @@ func TestFailedWaveIsTriedOneTaskAtATime(t *testing.T) {
 	d.Docker("network", "create", "-d", "overlay", "back")
 	d.ExpectSatl(0, "", "service create -d --no-resolve-image --name db --network back --health-http /health --health-port 80 app:1 /app")
 	d.ContainersBySlot("db", 1)
-	d.ExpectSatl(0, "", "service create -d --no-resolve-image --preset production --name web --network back --replicas 6 "+
+	d.ExpectSatl(0, "", "service create -d --no-resolve-image --name web --network back --replicas 6 "+
 		"--health-http /health --health-port 80 app:1 /app -hold http://db/hold?most=7 -delay 2s")
 	d.ContainersBySlot("web", 6)
 

@@ -14,7 +14,6 @@ func TestGuideForExistingJails(t *testing.T) {
 	harness.Parallel(t)
 	s := newLANSite(t, 1)
 	d := s.Nodes[0]
-	harness.ReadTutorial(d, "guides/install.md").Run("Use the recommended settings")
 	page := harness.ReadTutorial(d, "guides/existing-jails.md")
 	onSite := []string{
 		"ifconfig em0", ": ifconfig", "sysrc", ": sysrc", // the site's interface has another name

@@ -86,13 +86,13 @@ func TestPresetKeepsBusyTasks(t *testing.T) {
 	}
 }
 
-func TestStatusNamesThePresetAfterBusyTaskIsKilled(t *testing.T) {
+func TestStatusSaysThatABusyTaskWasKilled(t *testing.T) {
 	harness.Parallel(t)
 	d := harness.Loaded(t)
 	createWorkers(d, 1, []string{harness.ProbePath, "--health-retries=3", "--restart-condition=none"})
 	defer overloadWorkers(d, 1, 0)()
 	d.AwaitTask(2*time.Minute, "web", "is killed", harness.Failed)
-	awaitStatus(d, "stopped for their health although they passed late: 1", "satl service update --preset production web")
+	awaitStatus(d, "stopped for their health although they passed late: 1")
 }
 
 func TestPresetReplacesDeadlockedTasksSuccessorFirst(t *testing.T) {

@@ -127,7 +127,7 @@ func (d Deployment) Run(ctx context.Context) error {
 	d.Stack.Atomic = d.Flags.Atomic
 	d.Stack.FollowTags = d.Flags.cmd.Flags().Changed("resolve-image") && d.Stack.Resolve == deploy.ResolveAlways
 	for i := range d.Stack.File.Services {
-		AddPreset(&d.Stack.File.Services[i], d.Flags.preset.Text)
+		addPreset(&d.Stack.File.Services[i], d.Flags.preset.Text)
 	}
 	d.Stack.Login, d.Stack.DryRun = apiclient.SavedLogin(d.Docker), d.Flags.DryRun
 	if cmdtree.IsSet(d.Flags.cmd, "with-registry-auth") {

@@ -12,7 +12,6 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/cmd/satl/compose"
-	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/deploy"
 	"satld/cmd/satl/internal/lifecycle"
 	"satld/cmd/satl/internal/output"
@@ -71,7 +70,6 @@ func (d Deployment) composeStack(ctx context.Context, p *compose.Project, images
 	if err != nil {
 		return stack, err
 	}
-	p.ClusterLevel = apiclient.ClusterLevel(ctx, api)
 	p.AdaptTo(daemon.OSType)
 	stack.Complete = p.Completer(deployed).Complete
 	stack.Compose, stack.Renew, stack.Missing = true, d.Renew, p.MissingSources()

@@ -33,7 +33,7 @@ const (
 	labelInherit = "satl.health.inherit"
 
 	// PresetUsage is the help of --preset.
-	PresetUsage = "Use the recommended settings for all that is left unset, and never replace a task for being busy"
+	PresetUsage = "Choose the defaults: production for those of a Compose project, none for Swarm's"
 )
 
 // Labels of services for which the cluster can have a default.
@@ -59,7 +59,7 @@ var ServiceFlags = withReadyFlags([]Flag{
 	{Name: "health-inherit", Label: labelInherit, kind: true, usage: "Probe by the HEALTHCHECK of the image; other --health options override its values"},
 	{Name: "health-tcp", Label: "satl.health.tcp", kind: true, value: "port", usage: "Probe by TCP: connect to this container port"},
 	{Name: "health-file", Label: "satl.health.file", kind: true, value: "path", usage: "Probe by status file: its path in the container"},
-	{Name: "health-profile", Label: "satl.health.profile", value: "profile", usage: "Preset of health settings: automatic, manual, gate or off"},
+	{Name: "health-profile", Label: "satl.health.profile", value: "profile", usage: "Set of health settings: automatic, manual, gate or off"},
 	{Name: "health-first", Label: "satl.health.first", value: "duration", usage: "Time from the start to the first probe"},
 	{Name: "health-start-limit", Label: "satl.health.start-limit", value: "duration", usage: "Replace a task that does not pass within this time after its first probe"},
 	{Name: "health-unroute-after", Label: "satl.health.unroute-after", value: "number|duration", usage: "Withdraw a task from traffic after this many failures in a row, or after failures for this time"},

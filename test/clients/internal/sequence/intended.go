@@ -33,7 +33,7 @@ var intended = []intention{
 	{"`ps` without options", "lists the running containers", "also lists earlier tasks, and in a pipe has the columns of `stack ps`", swarmTasks, nil},
 	{"a service without `restart` crashes, or exits although it has a port or a probe", "leaves it stopped", "restarts it, unless you write `restart: \"no\"`", noLoss, restartsByDefault},
 	{"`start` or `restart` finds a migration that has completed, or `run` finds any dependency that has", "runs it again", "leaves it, because a rollback may have put an old migration beside a newer schema. `up` and `restart SERVICE` run it again", noLoss, completesOnce},
-	{"a service without data is updated", "stops the old container first", "usually starts the new one first, with the [preset](health/preset.md)", noLoss, nil},
+	{"a service without data is updated", "stops the old container first", "usually starts the new one first", noLoss, nil},
 	{"`up` runs a migration, or replaces a dependency", "first stops the dependent services that have changed, or that have `restart: true` in `depends_on`. They stay down if the migration or the dependency fails", "keeps the old version of the dependent services serving, even after a failure. If the old version must not see the new schema, `stop` those services first", noLoss, survivesMigration},
 	{"`run` needs a running service that has changed in the file", "replaces it", "leaves it as it is, and warns", noLoss, nil},
 	{"no container has used a named volume yet, as after `run --no-deps`", "may already have created the empty volume", "creates the volume only when a container first uses it, on that container's node", severalNodes, createsVolumesLate},

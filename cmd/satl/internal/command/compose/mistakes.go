@@ -101,7 +101,7 @@ func warnOfUnapplied(ctx context.Context, docker command.Cli, source *compose.So
 	if d, _, err = d.WithProject(ctx, p, projectimage.Options{}); err != nil {
 		return err
 	}
-	keepPresets(p, restarting)
+	deployment.KeepChoices(p, restarting)
 	deploy.WarnOfChanges(ctx, deployment.NewDaemon(toStderr{docker}), d.Stack, "a restart does not apply the change")
 	return nil
 }

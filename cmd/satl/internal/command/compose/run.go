@@ -5,11 +5,9 @@ package compose
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/docker/cli/cli/command"
-	composetypes "github.com/docker/cli/cli/compose/types"
 	"github.com/docker/cli/cli/streams"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
@@ -21,7 +19,6 @@ import (
 	"satld/cmd/satl/internal/projectimage"
 	"satld/cmd/satl/internal/taskrun"
 	"satld/internal/model/oneoff"
-	"satld/internal/model/policy"
 )
 
 // composeRun is one run of `satl compose run`.
@@ -89,7 +86,7 @@ func (r *composeRun) prepare(ctx context.Context, source *compose.Source, servic
 	if err != nil {
 		return spec, err
 	}
-	keepPresets(p, deployed.services)
+	deployment.KeepChoices(p, deployed.services)
 	own := d.Stack
 	own.File, own.Login = p.Only(func(name string) bool { return name == service }).Stack, apiclient.SavedLogin(r.docker)
 	if len(p.Stack.Services) > 1 { // a refused command starts no dependency
@@ -105,15 +102,6 @@ func (r *composeRun) prepare(ctx context.Context, source *compose.Source, servic
 		return spec, err
 	}
 	return deploy.PrepareOneOff(ctx, deployment.NewDaemon(d.Docker), own)
-}
-
-// keepPresets keeps what `up --preset` has given to deployed services, because `run` has no such flag.
-func keepPresets(p *compose.Project, deployed []swarm.Service) {
-	for _, old := range deployed {
-		if i := slices.IndexFunc(p.Stack.Services, func(s composetypes.ServiceConfig) bool { return s.Name == deploy.Key(old.Spec) }); i >= 0 {
-			deployment.AddPreset(&p.Stack.Services[i], old.Spec.Labels[policy.Label])
-		}
-	}
 }
 
 // toStderr is a client that leaves standard output to a one-off command, which may print a dump there.

@@ -48,8 +48,8 @@ func newDrain(docker command.Cli) *cobra.Command {
 
 Tasks move with their service's update parallelism, and serve until their successors do.
 Those that are left at the deadline are stopped. Containers of 'satl run' keep running.
-With the preset, a replica with its own data stays while its service needs it for a
-majority, unless the deadline is 0s.
+A replica with its own data stays while its service needs it for a majority,
+unless the deadline is 0s.
 
 The drain continues if this command is interrupted. To end it, and to use the node again,
 run 'satl node update --availability active NODE'.`,

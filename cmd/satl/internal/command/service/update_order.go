@@ -10,10 +10,8 @@ import (
 	"github.com/docker/docker/client"
 	"github.com/spf13/cobra"
 
-	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/cmdtree"
 	"satld/internal/model/facts"
-	"satld/internal/model/policy"
 )
 
 // leaveOrderUnset keeps `service create` from filling in Docker's defaults beside other flags for updates. The
@@ -41,13 +39,11 @@ func (c withoutOrder) ServiceCreate(ctx context.Context, spec swarm.ServiceSpec,
 		if !c.given(kind + "-failure-action") {
 			config.FailureAction = ""
 		}
-		if !c.given(kind+"-monitor") && c.derivesRollouts(ctx, spec) { // or else inspect would show none
+		if !c.given(kind+"-monitor") {
 			config.Monitor = 0
 		}
 	}
-	if facts.HasParallelismOne(&spec) && c.derivesRollouts(ctx, spec) {
-		facts.StateOneByOne(&spec, givesOneByOne(spec, c.given))
-	}
+	facts.StateOneByOne(&spec, givesOneByOne(spec, c.given))
 	return c.APIClient.ServiceCreate(ctx, spec, o)
 }
 
@@ -55,11 +51,4 @@ func (c withoutOrder) ServiceCreate(ctx context.Context, spec swarm.ServiceSpec,
 func givesOneByOne(spec swarm.ServiceSpec, given func(flag string) bool) bool {
 	isOne := func(c *swarm.UpdateConfig) bool { return c != nil && c.Parallelism == 1 }
 	return given("update-parallelism") && isOne(spec.UpdateConfig) || given("rollback-parallelism") && isOne(spec.RollbackConfig)
-}
-
-func (c withoutOrder) derivesRollouts(ctx context.Context, spec swarm.ServiceSpec) bool {
-	if spec.Labels[policy.Label] != "" {
-		return policy.Of(spec.Labels).Rollout.Proves
-	}
-	return apiclient.ClusterLevel(ctx, c).Grants().Rollout.Proves
 }

@@ -17,7 +17,7 @@ func addClusterDefaults(update *cobra.Command, docker command.Cli) {
 	const unless = ", unless their own label says otherwise"
 	update.Flags().Bool("dns-vip", false, "Resolve the names of services to their virtual IPs"+unless)
 	update.Flags().Bool("eject", false, "Eject the failing tasks of services before their verdict"+unless)
-	update.Flags().Var(&labelflag.Value{TypeName: "production|none"}, "preset", "Give services the recommended settings"+unless)
+	update.Flags().Var(&labelflag.Value{TypeName: "production|none"}, "preset", labelflag.PresetUsage)
 	setClusterLabel(update, docker, "dns-vip", labelflag.LabelNameVIP)
 	setClusterLabel(update, docker, "eject", labelflag.LabelEject)
 	setClusterLabel(update, docker, "preset", policy.Label)
