@@ -53,6 +53,7 @@ func (w *world) readSpecs() {
 			w.countWaiting(tx)
 			for _, s := range w.services {
 				s.checkPlacement(tx)
+				s.observeResumption()
 				s.removing = s.removing || s.renamed(tx)
 				s.removed = s.removing && storepeek.Service(tx, s.id) == nil
 				s.readOrders(tx)

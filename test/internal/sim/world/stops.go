@@ -39,6 +39,14 @@ func (s *service) readSuspension(stored *api.Service, next schedule.Service) {
 	}
 }
 
+// observeResumption gives up the kept containers whose nodes may not run them once their service is started. The leader
+// removes these at once, although a successor that needs the same node starts only when that is available again.
+func (s *service) observeResumption() {
+	if stop := &s.suspension; !stop.lasts {
+		stop.kept = slices.DeleteFunc(stop.kept, func(p *process) bool { return !p.m.spec.drained.IsZero() || !p.m.satisfies(s.spec) })
+	}
+}
+
 // checkResumed judges a process that starts in a slot whose container was kept.
 func (p *process) checkResumed() {
 	s, stop := p.service, &p.service.suspension
@@ -49,7 +57,7 @@ func (p *process) checkResumed() {
 	old := stop.kept[i]
 	stop.kept = slices.Delete(stop.kept, i, i+1)
 	nodeFailed := old.m.outOfTouch(stop.begun.Add(-reconnection)) || old.m.spec.down || old.givenUp()
-	mustLeave := old.m.spec.deadline != 0 || !old.m.takes(s.spec) || s.moved.After(stop.begun.Add(-patience))
+	mustLeave := !old.m.takes(s.spec) || s.moved.After(stop.begun.Add(-patience))
 	if old.taskID != p.taskID && !old.outdated && !old.refusedRestart && !nodeFailed && !mustLeave {
 		s.w.broken(sim.KeepsContainer, "%v starts in the place of %v, which was only stopped", p, old)
 	}
