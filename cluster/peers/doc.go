@@ -4,7 +4,8 @@
 // whether it reaches them. condition.Pick decides from that which of them get traffic.
 //
 // Each node reports to the managers which of its tasks serve, as soon as that
-// changes; a worker without a manager reports to all nodes. A manager's Editor joins these reports with its store in a Directory,
+// changes. It reports to all nodes if it has no manager, or one does not answer in time.
+// A manager's Editor joins these reports with its store in a Directory,
 // which each worker reads with a Follower. Each node's Observer also polls the nodes
 // that have tasks in the directory, and so notices the ones that it cannot
 // reach. A Detector notices a lost machine before the polls do, and Losses has the broken data paths.

@@ -27,8 +27,8 @@ func (t *Exchange) needed(taskID string) bool {
 }
 
 // peersWithoutManager implements peers.Reporter.Peers.
-func (t *Exchange) peersWithoutManager() (ids []string) {
-	if !t.lacksManager() {
+func (t *Exchange) peersWithoutManager(late []string) (ids []string) {
+	if !t.lacksManager() && !t.mayHaveFollowers(late) {
 		return nil
 	}
 	for taskID := range t.ownReport().Tasks {
@@ -37,6 +37,16 @@ func (t *Exchange) peersWithoutManager() (ids []string) {
 		}
 	}
 	return nil // no other node sends traffic here
+}
+
+// mayHaveFollowers reports whether workers may still read the directory of one of some managers. They have
+// left one that is down, so its absence does not make all reports go to all nodes for as long as it lasts.
+func (t *Exchange) mayHaveFollowers(managerAddrs []string) bool {
+	if len(managerAddrs) == 0 {
+		return false
+	}
+	page, _ := t.Applied.Get()
+	return slices.ContainsFunc(page.Nodes, func(p peers.Peer) bool { return !p.Down && slices.Contains(managerAddrs, p.Addr) })
 }
 
 func (t *Exchange) ownReport() peers.Report {
