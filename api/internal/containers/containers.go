@@ -113,7 +113,7 @@ func (h *Handler) Routes(r httpx.Router) {
 	local.Post("/containers/{name:.*}/pause", h.pause)
 	local.Post("/containers/{name:.*}/unpause", h.unpause)
 	local.Post("/containers/{name:.*}/rename", h.rename)
-	local.Post("/containers/{name:.*}/update", h.update)
+	local.Post("/containers/{name:.*}/update", httpx.WithBody(h.update))
 	local.Post("/containers/{name:.*}/resize", h.resize)
 	local.Post("/containers/{name:.*}/wait", h.wait)
 	local.Post("/containers/{name:.*}/attach", h.attach)
@@ -127,7 +127,7 @@ func (h *Handler) Routes(r httpx.Router) {
 	local.Put("/containers/{name:.*}/archive", h.archivePut)
 	local.Post("/commit", h.commit)
 
-	local.Post("/containers/{name:.*}/exec", h.createExec)
+	local.Post("/containers/{name:.*}/exec", httpx.WithBody(h.createExec))
 	local.Post("/exec/{id}/start", h.startExec)
 	local.Post("/exec/{id}/resize", h.resizeExec)
 	local.Get("/exec/{id}/json", h.inspectExec)

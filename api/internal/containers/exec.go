@@ -43,11 +43,7 @@ func (h *Handler) execTarget(nameOrID string) (executor.Snapshot, error) {
 	return c, nil
 }
 
-func (h *Handler) createExec(w http.ResponseWriter, r *http.Request) error {
-	var options container.ExecOptions
-	if err := httpx.DecodeJSON(w, r, &options); err != nil {
-		return err
-	}
+func (h *Handler) createExec(w http.ResponseWriter, r *http.Request, options container.ExecOptions) error {
 	if len(options.Cmd) == 0 || options.Cmd[0] == "" {
 		return fault.Invalid("No exec command specified")
 	}

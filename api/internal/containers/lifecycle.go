@@ -242,11 +242,7 @@ func (h *Handler) prune(w http.ResponseWriter, r *http.Request) error {
 }
 
 // update serves `docker update`: it changes the limits and the restart policy of a container.
-func (h *Handler) update(w http.ResponseWriter, r *http.Request) error {
-	var in container.UpdateConfig
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (h *Handler) update(w http.ResponseWriter, r *http.Request, in container.UpdateConfig) error {
 	if err := container.ValidateRestartPolicy(in.RestartPolicy); err != nil {
 		return err
 	}

@@ -44,6 +44,17 @@ func DecodeJSON(w http.ResponseWriter, r *http.Request, out any) error {
 	return err
 }
 
+// WithBody returns a handler that decodes the request body with DecodeJSON, and passes it to h.
+func WithBody[T any](h func(http.ResponseWriter, *http.Request, T) error) HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		var in T
+		if err := DecodeJSON(w, r, &in); err != nil {
+			return err
+		}
+		return h(w, r, in)
+	}
+}
+
 // DecodeOptionalJSON is like DecodeJSON, but accepts an empty body and then leaves
 // out unchanged.
 func DecodeOptionalJSON(w http.ResponseWriter, r *http.Request, out any) error {

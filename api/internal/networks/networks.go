@@ -43,10 +43,10 @@ func (h *Handler) Routes(r httpx.Router) {
 	r.Get("/networks", r.Reading.Serve(h.list))
 	r.Get("/networks/", r.Reading.Serve(h.list))
 	r.Get("/networks/{id:.+}", r.Reading.Serve(h.inspect))
-	managers.Post("/networks/create", h.create)
+	managers.Post("/networks/create", httpx.WithBody(h.create))
 	managers.Instead(h.readOnly, pruneNothing).Post("/networks/prune", h.prune)
-	r.Post("/networks/{id:.*}/connect", h.connect)
-	r.Post("/networks/{id:.*}/disconnect", h.disconnect)
+	r.Post("/networks/{id:.*}/connect", httpx.WithBody(h.connect))
+	r.Post("/networks/{id:.*}/disconnect", httpx.WithBody(h.disconnect))
 	managers.Delete("/networks/{id:.*}", h.remove)
 }
 
@@ -111,11 +111,7 @@ func (h *Handler) inspect(w http.ResponseWriter, r *http.Request) error {
 	return httpx.WriteJSON(w, http.StatusOK, n.Inspect)
 }
 
-func (h *Handler) create(w http.ResponseWriter, r *http.Request) error {
-	var req dockernet.CreateRequest
-	if err := httpx.DecodeJSON(w, r, &req); err != nil {
-		return err
-	}
+func (h *Handler) create(w http.ResponseWriter, r *http.Request, req dockernet.CreateRequest) error {
 	stored, bridge, err := h.Admit.Network(&req)
 	if err != nil {
 		return err
@@ -173,11 +169,7 @@ func (h *Handler) prune(w http.ResponseWriter, r *http.Request) error {
 	return httpx.WriteJSON(w, http.StatusOK, &dockernet.PruneReport{NetworksDeleted: removed})
 }
 
-func (h *Handler) connect(w http.ResponseWriter, r *http.Request) error {
-	var req dockernet.ConnectOptions
-	if err := httpx.DecodeJSON(w, r, &req); err != nil {
-		return err
-	}
+func (h *Handler) connect(_ http.ResponseWriter, r *http.Request, req dockernet.ConnectOptions) error {
 	n, err := h.Joiner.Join(r.Context(), httpx.PathVar(r, "id"))
 	if err != nil {
 		return err
@@ -198,11 +190,7 @@ func (h *Handler) connect(w http.ResponseWriter, r *http.Request) error {
 
 // disconnect removes a container from a network. Force makes no difference: Docker uses it to
 // remove endpoints that have lost their container, which do not exist here.
-func (h *Handler) disconnect(w http.ResponseWriter, r *http.Request) error {
-	var req dockernet.DisconnectOptions
-	if err := httpx.DecodeJSON(w, r, &req); err != nil {
-		return err
-	}
+func (h *Handler) disconnect(_ http.ResponseWriter, r *http.Request, req dockernet.DisconnectOptions) error {
 	// Not with Joiner.Join, which would create the bridge.
 	n, err := h.Networks.Find(httpx.PathVar(r, "id"), "")
 	if err != nil {

@@ -43,7 +43,7 @@ func (h *Handler) Routes(r httpx.Router) {
 	managers := r.ManagersOnly()
 	managers.Get("/nodes", r.Reading.Serve(h.list))
 	managers.Get("/nodes/{id}", h.inspect)
-	managers.Post("/nodes/{id}/update", h.update)
+	managers.Post("/nodes/{id}/update", httpx.WithBody(h.update))
 	managers.Delete("/nodes/{id}", h.remove)
 	managers.Get("/satl/v1/nodes/{id}/drain", h.inspectDrain)
 	managers.Post("/satl/v1/nodes/{id}/drain", h.drain)
@@ -109,11 +109,7 @@ func (h *Handler) inspect(w http.ResponseWriter, r *http.Request) error {
 }
 
 // update changes the role, availability, name and labels of a node.
-func (h *Handler) update(w http.ResponseWriter, r *http.Request) error {
-	var spec swarm.NodeSpec
-	if err := httpx.DecodeJSON(w, r, &spec); err != nil {
-		return err
-	}
+func (h *Handler) update(_ http.ResponseWriter, r *http.Request, spec swarm.NodeSpec) error {
 	version, err := httpx.QueryVersion(r, "node")
 	if err != nil {
 		return err

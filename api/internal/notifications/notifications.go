@@ -24,22 +24,14 @@ func (h *Handler) Routes(r httpx.Router) {
 	r.Get("/satl/v1/incidents", h.incidents)
 	r.Get("/satl/v1/availability", h.availability)
 	r.Get(path, h.show)
-	r.Post(path+"/mutes", h.mute)
+	r.Post(path+"/mutes", httpx.WithBody(h.mute))
 	r.Delete(path+"/mutes", h.unmute)
-	r.Put(path+"/webhook", func(w http.ResponseWriter, r *http.Request) error {
-		c := notify.Change{Webhook: new(satl.Webhook)}
-		if err := httpx.DecodeJSON(w, r, c.Webhook); err != nil {
-			return err
-		}
-		return h.apply(w, r, c)
-	})
-	r.Put(path+"/heartbeat", func(w http.ResponseWriter, r *http.Request) error {
-		c := notify.Change{Heartbeat: new(satl.Heartbeat)}
-		if err := httpx.DecodeJSON(w, r, c.Heartbeat); err != nil {
-			return err
-		}
-		return h.apply(w, r, c)
-	})
+	r.Put(path+"/webhook", httpx.WithBody(func(w http.ResponseWriter, r *http.Request, in satl.Webhook) error {
+		return h.apply(w, r, notify.Change{Webhook: &in})
+	}))
+	r.Put(path+"/heartbeat", httpx.WithBody(func(w http.ResponseWriter, r *http.Request, in satl.Heartbeat) error {
+		return h.apply(w, r, notify.Change{Heartbeat: &in})
+	}))
 	r.Delete(path+"/webhook", func(w http.ResponseWriter, r *http.Request) error {
 		return h.apply(w, r, notify.Change{RemoveWebhook: true})
 	})
@@ -82,11 +74,7 @@ func parseSince(r *http.Request) (time.Time, error) {
 	return at, nil
 }
 
-func (h *Handler) mute(w http.ResponseWriter, r *http.Request) error {
-	var req satl.MuteRequest
-	if err := httpx.DecodeJSON(w, r, &req); err != nil {
-		return err
-	}
+func (h *Handler) mute(w http.ResponseWriter, r *http.Request, req satl.MuteRequest) error {
 	return httpx.NoContent(w, h.Notifier.Mute(r.Context(), req))
 }
 
@@ -108,13 +96,9 @@ func (h *Handler) NodeRoutes(r httpx.Router) {
 	r.WhileLoading().Get(notify.StatePath, func(w http.ResponseWriter, r *http.Request) error {
 		return httpx.WriteJSON(w, http.StatusOK, h.Notifier.State(r.Context()))
 	})
-	r.ManagersOnly().Post(notify.ChangePath, func(w http.ResponseWriter, r *http.Request) error {
-		var c notify.Change
-		if err := httpx.DecodeJSON(w, r, &c); err != nil {
-			return err
-		}
+	r.ManagersOnly().Post(notify.ChangePath, httpx.WithBody(func(_ http.ResponseWriter, _ *http.Request, c notify.Change) error {
 		return h.Notifier.ApplyHere(c)
-	})
+	}))
 	r.ManagersOnly().Post(notify.TestPath, func(w http.ResponseWriter, r *http.Request) error {
 		d, err := h.Notifier.TestHere(r.Context())
 		return httpx.Result(w, d, err)

@@ -47,8 +47,8 @@ type Handler struct {
 func (h *Handler) Routes(r httpx.Router) {
 	managers := r.ManagersOnly()
 	managers.Get("/satl/v1/tasks/{id}/top", h.top)
-	managers.Post("/satl/v1/tasks/{id}/signal", h.signal)
-	managers.Post("/satl/v1/tasks/{id}/stop-override", h.overrideStop)
+	managers.Post("/satl/v1/tasks/{id}/signal", httpx.WithBody(h.signal))
+	managers.Post("/satl/v1/tasks/{id}/stop-override", httpx.WithBody(h.overrideStop))
 }
 
 func (h *Handler) top(w http.ResponseWriter, r *http.Request) error {
@@ -57,22 +57,14 @@ func (h *Handler) top(w http.ResponseWriter, r *http.Request) error {
 	return httpx.Result(w, &out, err)
 }
 
-func (h *Handler) signal(w http.ResponseWriter, r *http.Request) error {
-	var in satl.TaskSignal
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (h *Handler) signal(_ http.ResponseWriter, r *http.Request, in satl.TaskSignal) error {
 	if in.Signal == "" {
 		return fault.Invalid("the request names no signal")
 	}
 	return h.forward(r, "/signal", in, nil)
 }
 
-func (h *Handler) overrideStop(w http.ResponseWriter, r *http.Request) error {
-	var in satl.StopOverride
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (h *Handler) overrideStop(_ http.ResponseWriter, r *http.Request, in satl.StopOverride) error {
 	if in.For < 0 || in.For > longestOverride {
 		return fault.Invalid("an override lasts from 0s to %s, not %s", longestOverride, in.For)
 	}
@@ -107,8 +99,8 @@ func (h *Handler) forward(r *http.Request, action string, in, out any) error {
 func (h *Handler) NodeRoutes(r httpx.Router) {
 	r = r.WhileLoading()
 	r.Get(nodePath+"{id}/top", h.topHere)
-	r.Post(nodePath+"{id}/signal", h.signalHere)
-	r.Post(nodePath+"{id}/stop-override", h.overrideStopHere)
+	r.Post(nodePath+"{id}/signal", httpx.WithBody(h.signalHere))
+	r.Post(nodePath+"{id}/stop-override", httpx.WithBody(h.overrideStopHere))
 }
 
 func (h *Handler) topHere(w http.ResponseWriter, r *http.Request) error {
@@ -117,20 +109,12 @@ func (h *Handler) topHere(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-func (h *Handler) signalHere(w http.ResponseWriter, r *http.Request) error {
-	var in satl.TaskSignal
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (h *Handler) signalHere(w http.ResponseWriter, r *http.Request, in satl.TaskSignal) error {
 	nodeapi.Write(w, nil, forManager(h.Containers.Kill(r.Context(), httpx.PathVar(r, "id"), in.Signal)))
 	return nil
 }
 
-func (h *Handler) overrideStopHere(w http.ResponseWriter, r *http.Request) error {
-	var in satl.StopOverride
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (h *Handler) overrideStopHere(w http.ResponseWriter, r *http.Request, in satl.StopOverride) error {
 	o := executor.StopOverride{Grace: in.Grace, Kill: in.Kill, Until: time.Now().Add(in.For)}
 	nodeapi.Write(w, nil, forManager(h.OverrideStop(httpx.PathVar(r, "id"), o)))
 	return nil

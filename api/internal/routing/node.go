@@ -58,14 +58,10 @@ type report struct {
 
 // NodeRoutes registers the route that this node serves to managers.
 func (h *Handler) NodeRoutes(r httpx.Router) {
-	r.WhileLoading().Post(nodePath, func(w http.ResponseWriter, r *http.Request) error {
-		var q question
-		if err := httpx.DecodeJSON(w, r, &q); err != nil {
-			return err
-		}
+	r.WhileLoading().Post(nodePath, httpx.WithBody(func(w http.ResponseWriter, r *http.Request, q question) error {
 		own, err := h.report(r.Context(), q)
 		return httpx.Result(w, own, err)
-	})
+	}))
 }
 
 // report answers a question for this node.

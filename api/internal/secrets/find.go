@@ -18,11 +18,7 @@ const mostSearched = 64 << 10
 
 // find returns where each text of the request quotes one of its secrets. The dashboard masks these parts, and
 // never gets the secrets themselves.
-func (h *Handler) find(w http.ResponseWriter, r *http.Request) error {
-	var in satl.SecretSearch
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (h *Handler) find(w http.ResponseWriter, _ *http.Request, in satl.SecretSearch) error {
 	var contents [][]byte
 	h.Cluster.Store().View(func(tx store.ReadTx) {
 		for _, id := range slices.Compact(slices.Sorted(slices.Values(in.IDs))) {

@@ -14,11 +14,7 @@ import (
 
 // match returns the IDs of those secrets in the request that have its data. Clients need it to find out
 // whether a file has changed: a hash in a label would let readers of the label guess a short password.
-func (h *Handler) match(w http.ResponseWriter, r *http.Request) error {
-	var in satl.SecretMatch
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (h *Handler) match(w http.ResponseWriter, _ *http.Request, in satl.SecretMatch) error {
 	same, seen := []string{}, map[string]bool{}
 	h.Cluster.Store().View(func(tx store.ReadTx) {
 		for _, id := range in.IDs {

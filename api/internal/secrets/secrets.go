@@ -31,8 +31,8 @@ type Handler struct {
 func (h *Handler) Routes(r httpx.Router) {
 	secrets(h.Cluster.Control, h.Cluster).routes(r)
 	configs(h.Cluster.Control, h.Cluster).routes(r)
-	r.ManagersOnly().Post("/satl/v1/secrets/match", h.match)
-	r.WhileLoading().ManagersOnly().Post("/satl/v1/secrets/find", h.find) // it changes nothing, so it needs no leader
+	r.ManagersOnly().Post("/satl/v1/secrets/match", httpx.WithBody(h.match))
+	r.WhileLoading().ManagersOnly().Post("/satl/v1/secrets/find", httpx.WithBody(h.find)) // it changes nothing, so it needs no leader
 }
 
 // payload serves secrets or configs, whose APIs differ mostly in their types. Stored is
@@ -61,10 +61,10 @@ func (p *payload[Stored, Shown, Spec]) routes(r httpx.Router) {
 	managers := r.ManagersOnly()
 	at := "/" + p.what + "s"
 	managers.Get(at, r.Reading.Serve(p.serveList))
-	managers.AlsoInactive().Post(at+"/create", p.serveCreate)
+	managers.AlsoInactive().Post(at+"/create", httpx.WithBody(p.serveCreate))
 	managers.Get(at+"/{id}", p.serveInspect)
 	managers.Delete(at+"/{id}", p.serveRemove)
-	managers.Post(at+"/{id}/update", p.serveUpdate)
+	managers.Post(at+"/{id}/update", httpx.WithBody(p.serveUpdate))
 }
 
 func (p *payload[Stored, Shown, Spec]) serveList(w http.ResponseWriter, r *http.Request) error {
@@ -95,11 +95,7 @@ func (p *payload[Stored, Shown, Spec]) serveInspect(w http.ResponseWriter, r *ht
 	return httpx.WriteJSON(w, http.StatusOK, p.render(found))
 }
 
-func (p *payload[Stored, Shown, Spec]) serveCreate(w http.ResponseWriter, r *http.Request) error {
-	var in Spec
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (p *payload[Stored, Shown, Spec]) serveCreate(w http.ResponseWriter, r *http.Request, in Spec) error {
 	if err := p.admit(r, in); err != nil {
 		return err
 	}
@@ -114,11 +110,7 @@ func (p *payload[Stored, Shown, Spec]) serveCreate(w http.ResponseWriter, r *htt
 }
 
 // serveUpdate changes labels. Nothing else can change.
-func (p *payload[Stored, Shown, Spec]) serveUpdate(w http.ResponseWriter, r *http.Request) error {
-	var in Spec
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (p *payload[Stored, Shown, Spec]) serveUpdate(_ http.ResponseWriter, r *http.Request, in Spec) error {
 	version, err := httpx.QueryVersion(r, p.what)
 	if err != nil {
 		return err

@@ -20,11 +20,7 @@ import (
 	"satld/orchestrator"
 )
 
-func (h *Handler) startDeploy(w http.ResponseWriter, r *http.Request) (err error) {
-	var in satl.StartDeploy
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (h *Handler) startDeploy(w http.ResponseWriter, r *http.Request, in satl.StartDeploy) (err error) {
 	switch {
 	case in.Timeout < 0:
 		return fault.Invalid("the Timeout of a deploy must not be negative")

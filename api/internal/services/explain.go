@@ -24,11 +24,7 @@ import (
 
 // healthExplain returns the effective probe and the detection times of a service spec,
 // before the service is created. It checks the spec as create does, and stores nothing.
-func (h *Handler) healthExplain(w http.ResponseWriter, r *http.Request) error {
-	var spec swarm.ServiceSpec
-	if err := httpx.DecodeJSON(w, r, &spec); err != nil {
-		return err
-	}
+func (h *Handler) healthExplain(w http.ResponseWriter, r *http.Request, spec swarm.ServiceSpec) error {
 	spec.Name = cmp.Or(spec.Name, "unnamed")
 	admitted, err := h.Admit.Complete(r.Context(), &spec, nil)
 	if err != nil {

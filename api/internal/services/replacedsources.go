@@ -29,11 +29,7 @@ const (
 // replacedSource is a path of a node whose earlier file a task still has mounted.
 type replacedSource struct{ ServiceID, Path, Node string }
 
-func (h *Handler) serveReplaced(w http.ResponseWriter, r *http.Request) error {
-	var serviceIDs []string
-	if err := httpx.DecodeJSON(w, r, &serviceIDs); err != nil {
-		return err
-	}
+func (h *Handler) serveReplaced(w http.ResponseWriter, r *http.Request, serviceIDs []string) error {
 	return httpx.WriteJSON(w, http.StatusOK, h.replacedHere(r.Context(), serviceIDs))
 }
 

@@ -72,11 +72,7 @@ func fileIDs(spec *api.ServiceSpec) (secrets, configs []string) {
 }
 
 // preview says what an update would change.
-func (h *Handler) preview(w http.ResponseWriter, r *http.Request) error {
-	var spec swarm.ServiceSpec
-	if err := httpx.DecodeJSON(w, r, &spec); err != nil {
-		return err
-	}
+func (h *Handler) preview(w http.ResponseWriter, r *http.Request, spec swarm.ServiceSpec) error {
 	current, err := objects.FindService(r.Context(), h.Cluster, httpx.PathVar(r, "id"))
 	if err != nil {
 		return err
@@ -90,11 +86,7 @@ func (h *Handler) preview(w http.ResponseWriter, r *http.Request) error {
 }
 
 // rollBack returns a service to one of its revisions. It keeps its number of replicas.
-func (h *Handler) rollBack(w http.ResponseWriter, r *http.Request) error {
-	var in satl.RollbackService
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (h *Handler) rollBack(w http.ResponseWriter, r *http.Request, in satl.RollbackService) error {
 	current, err := objects.FindService(r.Context(), h.Cluster, httpx.PathVar(r, "id"))
 	if err != nil {
 		return err

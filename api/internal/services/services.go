@@ -80,8 +80,8 @@ func (h *Handler) Routes(r httpx.Router) {
 	managers := r.ManagersOnly()
 	managers.Get("/services", r.Reading.Serve(h.list))
 	managers.Get("/services/{id}", r.Reading.Serve(h.inspect))
-	managers.AlsoInactive().Post("/services/create", h.create)
-	managers.Post("/services/{id}/update", h.update)
+	managers.AlsoInactive().Post("/services/create", httpx.WithBody(h.create))
+	managers.Post("/services/{id}/update", httpx.WithBody(h.update))
 	managers.Delete("/services/{id}", h.remove)
 
 	managers.Get("/tasks", r.Reading.Serve(h.listTasks))
@@ -93,17 +93,17 @@ func (h *Handler) Routes(r httpx.Router) {
 	managers.Post("/satl/v1/services/{id}/promote", h.promote)
 	managers.Get("/satl/v1/services/{id}/versions", r.Reading.Serve(h.versions))
 	managers.Get("/satl/v1/services/{id}/revisions", r.Reading.Serve(h.revisions))
-	managers.Post("/satl/v1/services/{id}/rollback", h.rollBack)
-	managers.Post("/satl/v1/services/{id}/preview", h.preview)
+	managers.Post("/satl/v1/services/{id}/rollback", httpx.WithBody(h.rollBack))
+	managers.Post("/satl/v1/services/{id}/preview", httpx.WithBody(h.preview))
 	asking := make(httpx.Turns, 2*httpx.LargeRequests) // these wait for other nodes, so they have turns of their own
 	managers.Get("/satl/v1/services/{id}/health", asking.Serve(h.health))
 	managers.Instead(h.Examiner.Stranded, asking.Serve(h.localStatus)).Get("/satl/v1/status", asking.Serve(h.status))
-	r.Post("/satl/v1/health/explain", h.healthExplain)
-	r.Post("/satl/v1/stacks/check", h.checkStack)
-	r.Post("/satl/v1/stacks/warnings", h.stackWarnings)
+	r.Post("/satl/v1/health/explain", httpx.WithBody(h.healthExplain))
+	r.Post("/satl/v1/stacks/check", httpx.WithBody(h.checkStack))
+	r.Post("/satl/v1/stacks/warnings", httpx.WithBody(h.stackWarnings))
 	managers.Get("/satl/v1/stacks/{name}/releases", r.Reading.Serve(h.releases))
-	managers.Post("/satl/v1/stacks/{name}/deploy", h.deployStack)
-	managers.Post("/satl/v1/stacks/{name}/deploys", h.startDeploy)
+	managers.Post("/satl/v1/stacks/{name}/deploy", httpx.WithBody(h.deployStack))
+	managers.Post("/satl/v1/stacks/{name}/deploys", httpx.WithBody(h.startDeploy))
 	managers.Get("/satl/v1/stacks/{name}/deploys/{id}", r.Reading.Serve(h.inspectDeploy))
 	managers.Post("/satl/v1/stacks/{name}/rollback", h.rollBackStack)
 
@@ -236,11 +236,7 @@ func (h *Handler) remove(_ http.ResponseWriter, r *http.Request) error {
 	return err
 }
 
-func (h *Handler) create(w http.ResponseWriter, r *http.Request) error {
-	var spec swarm.ServiceSpec
-	if err := httpx.DecodeJSON(w, r, &spec); err != nil {
-		return err
-	}
+func (h *Handler) create(w http.ResponseWriter, r *http.Request, spec swarm.ServiceSpec) error {
 	auth, err := registryAuth(r)
 	if err != nil {
 		return err
@@ -264,11 +260,7 @@ func (h *Handler) create(w http.ResponseWriter, r *http.Request) error {
 	return httpx.WriteJSON(w, http.StatusCreated, &swarm.ServiceCreateResponse{ID: id, Warnings: change.Warnings})
 }
 
-func (h *Handler) update(w http.ResponseWriter, r *http.Request) error {
-	var spec swarm.ServiceSpec
-	if err := httpx.DecodeJSON(w, r, &spec); err != nil {
-		return err
-	}
+func (h *Handler) update(w http.ResponseWriter, r *http.Request, spec swarm.ServiceSpec) error {
 	version, err := httpx.QueryVersion(r, "service")
 	if err != nil {
 		return err
@@ -369,20 +361,12 @@ func (h *Handler) renderer(form func(*swarm.ServiceSpec)) func(*api.Service) (sw
 	}
 }
 
-func (h *Handler) checkStack(w http.ResponseWriter, r *http.Request) error {
-	var stack satl.Stack
-	if err := httpx.DecodeJSON(w, r, &stack); err != nil {
-		return err
-	}
+func (h *Handler) checkStack(w http.ResponseWriter, r *http.Request, stack satl.Stack) error {
 	_, err := h.Admit.Stack(r.Context(), stack, admit.Draft)
 	return httpx.NoContent(w, err)
 }
 
-func (h *Handler) stackWarnings(w http.ResponseWriter, r *http.Request) error {
-	var stack satl.Stack
-	if err := httpx.DecodeJSON(w, r, &stack); err != nil {
-		return err
-	}
+func (h *Handler) stackWarnings(w http.ResponseWriter, r *http.Request, stack satl.Stack) error {
 	_, out, err := h.admitDeploy(r.Context(), stack, nil, admit.DryRun)
 	return httpx.Result(w, out, err)
 }

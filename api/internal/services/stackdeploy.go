@@ -27,11 +27,7 @@ import (
 // longestPath is Linux's PATH_MAX.
 const longestPath = 4096
 
-func (h *Handler) deployStack(w http.ResponseWriter, r *http.Request) error {
-	var in satl.DeployStack
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (h *Handler) deployStack(w http.ResponseWriter, r *http.Request, in satl.DeployStack) error {
 	step := stacks.Step{
 		Stack: httpx.PathVar(r, "name"), Deploy: cmp.Or(in.Deploy, identity.NewID()), After: in.Deploy,
 		Remove: in.Remove, Later: in.Later, OneOff: in.OneOff, Failed: in.Failed, File: in.File,

@@ -89,12 +89,8 @@ func (h *Handler) showCause(ctx context.Context, serviceID string, tasks []swarm
 
 // NodeRoutes registers the routes that this node serves to managers.
 func (h *Handler) NodeRoutes(r httpx.Router) {
-	r.Post(replacedPath, h.serveReplaced)
-	r.WhileLoading().Post(diagnosis.EvidencePath, func(w http.ResponseWriter, r *http.Request) error {
-		var taskIDs []string
-		if err := httpx.DecodeJSON(w, r, &taskIDs); err != nil {
-			return err
-		}
+	r.Post(replacedPath, httpx.WithBody(h.serveReplaced))
+	r.WhileLoading().Post(diagnosis.EvidencePath, httpx.WithBody(func(w http.ResponseWriter, r *http.Request, taskIDs []string) error {
 		return httpx.WriteJSON(w, http.StatusOK, h.Evidence(r.Context(), taskIDs))
-	})
+	}))
 }

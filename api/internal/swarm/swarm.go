@@ -50,23 +50,19 @@ func (h *Handler) Routes(r httpx.Router) {
 	managers.Get("/swarm", h.inspect)
 	// These also work on a node that has lost its cluster.
 	alone := r.WhileLoading()
-	alone.Post("/swarm/init", h.init)
+	alone.Post("/swarm/init", httpx.WithBody(h.init))
 	alone.Post("/swarm/leave", h.leave)
-	r.Post("/swarm/join", h.join)
+	r.Post("/swarm/join", httpx.WithBody(h.join))
 	managers.Post("/swarm/update", h.update)
 	managers.Get("/swarm/unlockkey", h.unlockKey)
-	alone.Post("/swarm/unlock", h.unlock)
+	alone.Post("/swarm/unlock", httpx.WithBody(h.unlock))
 
 	managers.WhileLoading().Post("/satl/v1/swarm/backup", h.backup) // it needs no leader
 	managers.WhileLoading().Get("/satl/v1/swarm/backup", h.backup)
 }
 
 // unlock lets a locked manager continue its start.
-func (h *Handler) unlock(w http.ResponseWriter, r *http.Request) error {
-	var in swarm.UnlockRequest
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (h *Handler) unlock(_ http.ResponseWriter, r *http.Request, in swarm.UnlockRequest) error {
 	return h.Cluster.Unlock(r.Context(), in.UnlockKey)
 }
 
@@ -89,11 +85,7 @@ func (h *Handler) unlockKey(w http.ResponseWriter, r *http.Request) error {
 }
 
 // init makes this node a cluster of its own, with the settings in the request, and returns its ID.
-func (h *Handler) init(w http.ResponseWriter, r *http.Request) error {
-	var in swarm.InitRequest
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (h *Handler) init(w http.ResponseWriter, r *http.Request, in swarm.InitRequest) error {
 	options, err := admit.InitOptions(&in)
 	if err != nil {
 		return err
@@ -105,11 +97,7 @@ func (h *Handler) init(w http.ResponseWriter, r *http.Request) error {
 }
 
 // join makes this node a member of another cluster, and returns once it is accepted.
-func (h *Handler) join(w http.ResponseWriter, r *http.Request) error {
-	var in swarm.JoinRequest
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (h *Handler) join(_ http.ResponseWriter, r *http.Request, in swarm.JoinRequest) error {
 	availability, err := admit.Availability(in.Availability)
 	if err != nil {
 		return err

@@ -90,7 +90,7 @@ func (h *Handler) Routes(r httpx.Router) {
 	early.Head("/_ping", h.ping)
 	early.Get("/version", h.serveVersion)
 	early.Get("/info", h.info)
-	early.Post("/auth", h.authenticate)
+	early.Post("/auth", httpx.WithBody(h.authenticate))
 	early.Get("/events", h.streamEvents)
 	early.Get("/system/df", h.usage)
 	r.Options(func(http.ResponseWriter, *http.Request) error { return nil })
@@ -266,11 +266,7 @@ const authTimeout = 15 * time.Second
 
 // authenticate checks credentials with their registry, for `docker login`. It stores
 // nothing: clients send credentials with each request that needs them.
-func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request) error {
-	var auth registry.AuthConfig
-	if err := httpx.DecodeJSON(w, r, &auth); err != nil {
-		return err
-	}
+func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, auth registry.AuthConfig) error {
 	ctx, cancel := context.WithTimeout(r.Context(), authTimeout)
 	defer cancel()
 	if err := h.Registries.Login(ctx, auth.ServerAddress, credentials.FromDocker(auth)); err != nil {

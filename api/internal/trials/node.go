@@ -111,14 +111,10 @@ func awaitSilence(ctx context.Context, n nodeapi.Node) error {
 
 // NodeRoutes registers the route that this node serves to managers.
 func (h *Handler) NodeRoutes(r httpx.Router) {
-	r.WhileLoading().Post(nodePath, h.serveOrder)
+	r.WhileLoading().Post(nodePath, httpx.WithBody(h.serveOrder))
 }
 
-func (h *Handler) serveOrder(w http.ResponseWriter, r *http.Request) error {
-	var o order
-	if err := httpx.DecodeJSON(w, r, &o); err != nil {
-		return err
-	}
+func (h *Handler) serveOrder(w http.ResponseWriter, r *http.Request, o order) error {
 	answers := make(map[string]answer)
 	var mu sync.Mutex
 	var wg sync.WaitGroup

@@ -47,11 +47,7 @@ func (h *Handler) snapshotsOf(ctx context.Context, name string) ([]volume.Snapsh
 	return all[name], err
 }
 
-func (h *Handler) snapshot(w http.ResponseWriter, r *http.Request) error {
-	var in satl.SnapshotVolume
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (h *Handler) snapshot(w http.ResponseWriter, r *http.Request, in satl.SnapshotVolume) error {
 	taken, err := h.Containers.SnapshotVolume(r.Context(), httpx.PathVar(r, "name"), volume.Snapshot{Name: in.Name})
 	if err != nil {
 		return err
@@ -63,11 +59,7 @@ func (h *Handler) removeSnapshot(w http.ResponseWriter, r *http.Request) error {
 	return httpx.NoContent(w, h.Volumes.RemoveSnapshot(r.Context(), httpx.PathVar(r, "name"), httpx.PathVar(r, "snapshot")))
 }
 
-func (h *Handler) clone(w http.ResponseWriter, r *http.Request) error {
-	var in satl.CloneVolume
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (h *Handler) clone(w http.ResponseWriter, r *http.Request, in satl.CloneVolume) error {
 	if in.Name == "" {
 		return fault.Invalid("clone volume: a name for the new volume is required")
 	}
@@ -130,11 +122,7 @@ func queryMap(r *http.Request, name string) map[string]string {
 	return out
 }
 
-func (h *Handler) updateSpec(w http.ResponseWriter, r *http.Request) error {
-	var in satl.UpdateVolume
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (h *Handler) updateSpec(w http.ResponseWriter, r *http.Request, in satl.UpdateVolume) error {
 	old, err := h.Volumes.Get(httpx.PathVar(r, "name"))
 	if err != nil {
 		return err

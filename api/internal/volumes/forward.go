@@ -78,11 +78,7 @@ func (h *Handler) send(w http.ResponseWriter, r *http.Request, nodeID string, la
 
 // rollback returns a volume to a snapshot. In a cluster the leader does that, because it can stop
 // tasks.
-func (h *Handler) rollback(w http.ResponseWriter, r *http.Request) error {
-	var in volumeapi.RollbackVolume
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (h *Handler) rollback(w http.ResponseWriter, r *http.Request, in volumeapi.RollbackVolume) error {
 	nodeID, err := h.locate(r)
 	if err != nil {
 		return err

@@ -74,14 +74,14 @@ type Handler struct {
 func (h *Handler) Routes(r httpx.Router) {
 	local := r.WhileLoading()
 	local.Get("/volumes", h.list)
-	local.Post("/volumes/create", h.create)
+	local.Post("/volumes/create", httpx.WithBody(h.create))
 	local.Post("/volumes/prune", h.prune)
 	local.Get("/volumes/{name:.*}", h.inspect)
 	local.Put("/volumes/{name:.*}", h.update)
 	local.Delete("/volumes/{name:.*}", h.remove)
 
 	local.Get("/satl/v1/volumes", make(httpx.Turns, httpx.LargeRequests).Serve(serveList(h.Catalog.List))) // waits for other nodes
-	local.Post("/satl/v1/volumes/{name}/rollback", h.rollback)
+	local.Post("/satl/v1/volumes/{name}/rollback", httpx.WithBody(h.rollback))
 	local.Post("/satl/v1/volumes/{name}/move", h.move)
 	h.register(local, h.forward)
 }
@@ -90,7 +90,7 @@ func (h *Handler) Routes(r httpx.Router) {
 func (h *Handler) NodeRoutes(r httpx.Router) {
 	r = r.WhileLoading()
 	r.Get("/satl/v1/volumes", serveList(h.Catalog.Own))
-	r.Post("/satl/v1/volumes/{name}/rollback", h.onLeader(h.rollback))
+	r.Post("/satl/v1/volumes/{name}/rollback", h.onLeader(httpx.WithBody(h.rollback)))
 	r.Post("/satl/v1/volumes/{name}/move", h.onLeader(h.move))
 	h.register(r, func(next httpx.HandlerFunc) httpx.HandlerFunc { return next })
 }
@@ -102,12 +102,12 @@ func (h *Handler) register(r httpx.Router, wrap func(httpx.HandlerFunc) httpx.Ha
 	r.Delete("/satl/v1/volumes/{name}", wrap(h.remove))
 	const volume = "/satl/v1/volumes/{name}/"
 	r.Get(volume+"snapshots", wrap(h.snapshots))
-	r.Post(volume+"snapshots", wrap(h.snapshot))
+	r.Post(volume+"snapshots", wrap(httpx.WithBody(h.snapshot)))
 	r.Delete(volume+"snapshots/{snapshot}", wrap(h.removeSnapshot))
-	r.Post(volume+"clone", wrap(h.clone))
+	r.Post(volume+"clone", wrap(httpx.WithBody(h.clone)))
 	r.Get(volume+"export", wrap(h.export))
 	r.Post(volume+"import", wrap(h.importArchive))
-	r.Post(volume+"update", wrap(h.updateSpec))
+	r.Post(volume+"update", wrap(httpx.WithBody(h.updateSpec)))
 }
 
 // noClusterVolumes is the error for requests that only CSI volumes support.
@@ -116,11 +116,7 @@ const noClusterVolumes = "cluster volumes (CSI) are not supported"
 // volumeSpec names what limits.ObjectSpec bounds in a volume.
 const volumeSpec = "the labels and options of the volume"
 
-func (h *Handler) create(w http.ResponseWriter, r *http.Request) error {
-	var in volumetypes.CreateOptions
-	if err := httpx.DecodeJSON(w, r, &in); err != nil {
-		return err
-	}
+func (h *Handler) create(w http.ResponseWriter, r *http.Request, in volumetypes.CreateOptions) error {
 	if in.ClusterVolumeSpec != nil {
 		return fault.NotSupported(noClusterVolumes)
 	}
