@@ -24,8 +24,7 @@ type Commit struct {
 	Config    v1.Config // its settings
 	Author    string
 	Comment   string
-	CreatedBy string    // the command that made the changes, for the history
-	Created   time.Time // zero means now
+	CreatedBy string // the command that made the changes, for the history
 }
 
 // Changes returns how a container's root differs from its image. The root must be
@@ -89,11 +88,7 @@ func (s *Store) committed(c container, layer string, commit Commit) v1.ConfigFil
 	if parent, err := s.images.get(c.Image); err == nil { // it may have been removed by force
 		out = parent.Config
 	}
-	created := commit.Created
-	if created.IsZero() {
-		created = time.Now()
-	}
-	out.Created = v1.Time{Time: created.UTC()}
+	out.Created = v1.Time{Time: time.Now().UTC()}
 	out.Author, out.Config, out.Container, out.DockerVersion = commit.Author, commit.Config, "", "" //nolint:staticcheck // older images have it
 	out.History = append(out.History, v1.History{
 		Created: out.Created, CreatedBy: commit.CreatedBy, Author: commit.Author, Comment: commit.Comment, EmptyLayer: layer == "",

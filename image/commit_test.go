@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"golang.org/x/sys/unix"
@@ -97,7 +96,7 @@ func TestCommit(t *testing.T) {
 				root := mount(t, s, img.ID, id)
 				changed(t, root)
 				checkChanges(t, s, id)
-				made, err := s.Commit(t.Context(), id, Commit{Ref: "made:" + id, Config: v1.Config{Cmd: []string{"/y"}}, Author: "me", Comment: "why", CreatedBy: "cmd", Created: time.Unix(1e9, 0)})
+				made, err := s.Commit(t.Context(), id, Commit{Ref: "made:" + id, Config: v1.Config{Cmd: []string{"/y"}}, Author: "me", Comment: "why", CreatedBy: "cmd"})
 				if err != nil {
 					t.Fatal(err)
 				}

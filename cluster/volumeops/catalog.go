@@ -204,10 +204,11 @@ func (c *Catalog) Remove(ctx context.Context, v volume.Volume) error {
 // Prune removes the unused volumes of this node that match: only anonymous ones, unless named is set. Those
 // with driver options stay, as in Docker, and those whose record cannot be read.
 // When ctx ends, it finishes the current one.
-func (c *Catalog) Prune(ctx context.Context, named bool, match func(volume.Volume) bool) (report volumetypes.PruneReport, err error) {
+func (c *Catalog) Prune(ctx context.Context, named bool, match func(volume.Volume) bool) (report volumetypes.PruneReport) {
 	var needed map[string]string
 	all, known := c.Volumes.List(), true
 	if named || slices.ContainsFunc(all, isClaimed) {
+		var err error
 		if needed, err = c.Cluster.NeededVolumes(ctx); err != nil {
 			c.Log.Warn("cannot tell which volumes tasks need; pruning only anonymous ones", "err", err)
 			named, known = false, false
@@ -236,7 +237,7 @@ func (c *Catalog) Prune(ctx context.Context, named bool, match func(volume.Volum
 		}
 		report.VolumesDeleted = append(report.VolumesDeleted, v.Name)
 	}
-	return report, nil
+	return report
 }
 
 // isClaimed reports whether a volume may have the data of a replica, although it is anonymous.

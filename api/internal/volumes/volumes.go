@@ -208,10 +208,7 @@ func (h *Handler) prune(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	report, err := h.Catalog.Prune(r.Context(), all || !httpx.SinceVersion(r, "1.42"), func(v volume.Volume) bool { return httpx.MatchesPrune(args, v.Labels) })
-	if err != nil {
-		return err
-	}
+	report := h.Catalog.Prune(r.Context(), all || !httpx.SinceVersion(r, "1.42"), func(v volume.Volume) bool { return httpx.MatchesPrune(args, v.Labels) })
 	h.Events.Publish(events.Volume(dockerevents.ActionPrune, "", map[string]string{"reclaimed": strconv.FormatUint(report.SpaceReclaimed, 10)}))
 	return httpx.WriteJSON(w, http.StatusOK, &report)
 }
