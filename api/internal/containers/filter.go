@@ -219,12 +219,9 @@ func (q *containerQuery) matchesPort(c executor.Snapshot) bool {
 	if len(q.publish) == 0 && len(q.expose) == 0 {
 		return true
 	}
-	for _, p := range listedPorts(c) {
-		if q.publish[nat.Port(fmt.Sprintf("%d/%s", p.PublicPort, p.Type))] || q.expose[nat.Port(fmt.Sprintf("%d/%s", p.PrivatePort, p.Type))] {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(listedPorts(c), func(p container.Port) bool {
+		return q.publish[nat.Port(fmt.Sprintf("%d/%s", p.PublicPort, p.Type))] || q.expose[nat.Port(fmt.Sprintf("%d/%s", p.PrivatePort, p.Type))]
+	})
 }
 
 // namesOf returns the names that a filter finds. Lists have only the first, because scripts read them.

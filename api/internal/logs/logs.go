@@ -30,6 +30,7 @@ import (
 	"satld/internal/model/events"
 	"satld/internal/store/limits"
 	"satld/internal/util/fault"
+	"satld/internal/util/loop"
 	"satld/jail"
 )
 
@@ -222,10 +223,7 @@ func (l *logWriter) copy(ctx context.Context, containers Containers, id string) 
 		if !q.Follow {
 			return nil
 		}
-		if now := time.Now(); q.Since.Before(now) {
-			q.Since = now
-		}
-		q.Tail = -1
+		q.Since, q.Tail = loop.Later(q.Since, time.Now()), -1
 	}
 	return containers.Logs(ctx, id, q, func(line jail.LogLine) error {
 		if err := l.write(line); err != nil {

@@ -8,11 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-func describe(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc(name, help, labels, nil)
-}
-
-var callsTotal = describe("satl_notification_calls_total", "Calls of this manager to the webhook or the heartbeat URL, by result: delivered or failed.", "receiver", "result")
+var callsTotal = prometheus.NewDesc("satl_notification_calls_total", "Calls of this manager to the webhook or the heartbeat URL, by result: delivered or failed.",
+	[]string{"receiver", "result"}, nil)
 
 type outcome struct {
 	to     target

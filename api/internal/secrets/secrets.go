@@ -173,16 +173,14 @@ func secrets(control func() api.ControlClient, founder access.Founder) *payload[
 			return resp.Secret, nil
 		},
 		create: func(ctx context.Context, in swarm.SecretSpec) (string, error) {
-			spec := convert.SecretSpecToGRPC(in)
-			resp, err := control().CreateSecret(ctx, &api.CreateSecretRequest{Spec: &spec})
+			resp, err := control().CreateSecret(ctx, &api.CreateSecretRequest{Spec: new(convert.SecretSpecToGRPC(in))})
 			if err != nil {
 				return "", err
 			}
 			return resp.Secret.ID, nil
 		},
 		update: func(ctx context.Context, id string, version uint64, in swarm.SecretSpec) error {
-			spec := convert.SecretSpecToGRPC(in)
-			_, err := control().UpdateSecret(ctx, &api.UpdateSecretRequest{SecretID: id, SecretVersion: &api.Version{Index: version}, Spec: &spec})
+			_, err := control().UpdateSecret(ctx, &api.UpdateSecretRequest{SecretID: id, SecretVersion: &api.Version{Index: version}, Spec: new(convert.SecretSpecToGRPC(in))})
 			return err
 		},
 		remove: func(ctx context.Context, id string) error {
@@ -226,16 +224,14 @@ func configs(control func() api.ControlClient, founder access.Founder) *payload[
 			return resp.Config, nil
 		},
 		create: func(ctx context.Context, in swarm.ConfigSpec) (string, error) {
-			spec := convert.ConfigSpecToGRPC(in)
-			resp, err := control().CreateConfig(ctx, &api.CreateConfigRequest{Spec: &spec})
+			resp, err := control().CreateConfig(ctx, &api.CreateConfigRequest{Spec: new(convert.ConfigSpecToGRPC(in))})
 			if err != nil {
 				return "", err
 			}
 			return resp.Config.ID, nil
 		},
 		update: func(ctx context.Context, id string, version uint64, in swarm.ConfigSpec) error {
-			spec := convert.ConfigSpecToGRPC(in)
-			_, err := control().UpdateConfig(ctx, &api.UpdateConfigRequest{ConfigID: id, ConfigVersion: &api.Version{Index: version}, Spec: &spec})
+			_, err := control().UpdateConfig(ctx, &api.UpdateConfigRequest{ConfigID: id, ConfigVersion: &api.Version{Index: version}, Spec: new(convert.ConfigSpecToGRPC(in))})
 			return err
 		},
 		remove: func(ctx context.Context, id string) error {

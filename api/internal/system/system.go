@@ -240,8 +240,7 @@ func (h *Handler) swarmInfo(ctx context.Context) swarm.Info {
 	if object == nil {
 		return info
 	}
-	shown := objects.Swarm(object).ClusterInfo
-	info.Cluster = &shown
+	info.Cluster = new(objects.Swarm(object).ClusterInfo)
 	if object.Spec.EncryptionConfig.AutoLockManagers && !c.UsesUnlockKey() {
 		info.Warnings = append(info.Warnings, "WARNING: autolock has no effect until the unlock key has been read: run `docker swarm unlock-key`. "+
 			"If you have, this manager cannot write its key file: see the log")
