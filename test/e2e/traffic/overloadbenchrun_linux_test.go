@@ -194,7 +194,7 @@ func (r *overloadRun) readHistory() {
 }
 
 func namesRollback(c satl.Cause) bool {
-	return strings.Contains(c.Text, "satl service rollback") || strings.Contains(c.Text, "satl compose rollback")
+	return strings.Contains(c.Text, "satl service rollback") || strings.Contains(c.Text, "satl stack rollback")
 }
 
 func (r *overloadRun) state() satl.State { return r.status.Services[0].State }
