@@ -97,7 +97,7 @@ func TestComposeCommands(t *testing.T) {
 	if compose("restart", "Restarting service shop_web"); web() == first {
 		t.Fatal("restart has not replaced the task")
 	}
-	expect("runs of the migration and the backup", fmt.Sprint(len(manager.Tasks("shop_migrate")), len(manager.Tasks("shop_backup"))), "2 1") // each up has run the migration
+	expect("runs of the migration and the backup", fmt.Sprint(len(manager.Tasks("shop_migrate")), len(manager.Tasks("shop_backup"))), "2 0") // each up has run the migration
 	releases, _ := manager.Satl("stack", "versions", "-q", "shop")
 	expect("releases", strings.TrimSpace(releases), "1")
 

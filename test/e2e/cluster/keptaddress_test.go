@@ -21,7 +21,10 @@ func TestKeptAddressDoesNotPinAReplica(t *testing.T) {
 	harness.WriteFile(t, file, `
 name: shop
 services:
-  cache: {image: "app:1", pull_policy: never, deploy: {update_config: {monitor: 100ms}, placement: {constraints: [node.role==worker]}}}
+  cache:
+    image: app:1
+    pull_policy: never
+    deploy: {update_config: {order: stop-first, monitor: 100ms}, placement: {constraints: [node.role==worker]}}
 `)
 	manager.ExpectSatl(0, "", "compose -f "+file+" up -d")
 	var container string

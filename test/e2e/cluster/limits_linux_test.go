@@ -208,7 +208,7 @@ func TestLimitsFit(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			awaitTasks(d, "tasks are replaced", `{"desired-state":["ready","shutdown"]}`, func(all, _ int) bool { return all > 0 })
+			awaitTasks(d, "tasks have successors", "", func(all, _ int) bool { return all > want })
 			readAtOnce(d, "/tasks", "/services?status=true", "/configs", "/satl/v1/services/s0/health", "/services/s0/logs?stdout=1")
 			d.LogPeak("updates and lists")
 			d.Kill()

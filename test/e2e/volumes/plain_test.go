@@ -36,8 +36,8 @@ func TestPlainServiceKeepsItsData(t *testing.T) {
 	}
 	s.ExpectSatl(0, "", "service scale shop_db=1")
 	s.expect("db", readRows, "rows")
-	if labels := s.Docker("service", "inspect", "-f", "{{len .Spec.Labels}}", "shop_db"); labels != "0" {
-		t.Errorf("the spec has got %s labels", labels)
+	if labels := s.Service("shop_db").Spec.Labels; len(labels) > 0 {
+		t.Errorf("the spec has got the labels %v", labels)
 	}
 
 	s.ExpectSatl(0, "leaves its data in the unnamed volume at /data behind", updateDB+"--update-order start-first")
@@ -148,7 +148,7 @@ func TestUpdateNeverHidesTheFilesOfAnImage(t *testing.T) {
 	if now, _ := s.task("db"); now != serving {
 		t.Error("the refused update has stopped the old task")
 	}
-	s.ExpectSatl(0, "leaves its data in the unnamed volume at /code behind", updateDB+"--update-order start-first")
+	s.ExpectSatl(0, "leaves its data in the unnamed volume at /code behind", updateDB+"--update-order start-first --image web:3")
 	s.expect("db", "cat /code/version", "3")
 }
 
