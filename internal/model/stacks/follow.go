@@ -69,7 +69,7 @@ func (s *Stack) Follow(step Step, written []string) Result {
 	} else {
 		s.noteFile(step.File, written)
 	}
-	changed := s.changed(written)
+	changed := s.changed(s.staying(written, step.Returns))
 	r := s.releaseFor(step, len(written) > 0, len(changed) > 0)
 	if r == nil {
 		return result
@@ -92,6 +92,15 @@ func (s *Stack) Follow(step Step, written []string) Result {
 		r.Services[name] = m
 	}
 	return result
+}
+
+// staying returns those of some services that a rollback to a release does not remove later. With 0, it returns all.
+func (s *Stack) staying(names []string, release uint64) []string {
+	target := s.last(func(r *Release) bool { return r.Number == release })
+	if target == nil {
+		return names
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return target.Services[name].ID == "" })
 }
 
 // releaseFor returns the release that a step belongs to, or nil if it needs none.
