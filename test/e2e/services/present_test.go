@@ -33,6 +33,7 @@ func TestPresentFirstOnATerminal(t *testing.T) {
 		harness.WriteFile(t, file, strings.Replace(everydayProject, "one}", version+"}", 1))
 		d.ExpectSatl(0, "", "compose -f "+file+" up --resolve-image never")
 	}
+	d.AwaitTask(time.Minute, "shop_web", "stopped", func(task harness.Task) bool { return task.Status.State == "shutdown" })
 	follower := d.SatlOnTerminal("compose", "logs", "--follow", "--tail", "1")
 	follower.Await(`^web\.1 \| started two$`)
 	crashed := d.Running("shop_web")[0]

@@ -80,12 +80,13 @@ func NewLogs(cmd *cobra.Command, docker command.Cli, services []swarm.Service, n
 	return l, nil
 }
 
-// justCrashed reports whether a past task is the last one that has ended in its slot, was not told to, and still matters.
+// justCrashed reports whether a past task is the newest one that has ended in its slot, was not told to, and still matters.
 func (v View) justCrashed(t lifecycle.Task) bool {
 	inSlot := func(other lifecycle.Task) bool {
 		return other.ServiceID == t.ServiceID && other.Replica() == t.Replica()
 	}
-	isLast := v.Past[slices.IndexFunc(v.Past, inSlot)].ID == t.ID
+	// With start-first, its predecessor can end later.
+	isLast := !slices.ContainsFunc(v.Past, func(other lifecycle.Task) bool { return inSlot(other) && other.CreatedAt.After(t.CreatedAt) })
 	hasResult := slices.ContainsFunc(v.Present, func(next lifecycle.Task) bool { return inSlot(next) && hasEnded(next) })
 	if !isLast || hasResult || !endedByItself(t) {
 		return false
