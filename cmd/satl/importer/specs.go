@@ -110,7 +110,8 @@ func volumePattern(source string) *regexp.Regexp {
 }
 
 // ignored are settings that satld may add to a service or a network, or that do not belong to what a service runs.
-var ignored = regexp.MustCompile(`^TaskTemplate\.(ContainerSpec\.(Healthcheck|Isolation)|Placement\.Platforms|ForceUpdate)|^IPAM\.`)
+var ignored = regexp.MustCompile(`^TaskTemplate\.(ContainerSpec\.(Healthcheck|Isolation)|Placement\.Platforms|ForceUpdate)|^IPAM\.` +
+	`|^(Update|Rollback)Config\.Parallelism|^Labels\.satl\.facts`)
 
 // differences returns the settings in which two values of Docker's API differ, such as
 // Mode.Replicated.Replicas. It does not return the values, which can be passwords. Missing and zero

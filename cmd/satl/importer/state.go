@@ -23,6 +23,8 @@ import (
 	"github.com/docker/docker/api/types/system"
 	"github.com/docker/docker/api/types/volume"
 	"github.com/docker/docker/client"
+
+	"satld/internal/model/facts"
 )
 
 // State is what one side has.
@@ -90,6 +92,15 @@ func readState(ctx context.Context, c client.APIClient) (s State, err error) {
 	}
 	if s.Services, err = c.ServiceList(ctx, swarm.ServiceListOptions{}); err != nil {
 		return s, err
+	}
+	for i, service := range s.Services {
+		if facts.Unchosen(service.Spec.Labels) == 0 {
+			continue
+		}
+		// satld's list has its own defaults too, which are no settings to copy or to compare.
+		if s.Services[i], _, err = c.ServiceInspectWithRaw(ctx, service.ID, swarm.ServiceInspectOptions{}); err != nil {
+			return s, err
+		}
 	}
 	if s.Configs, err = c.ConfigList(ctx, swarm.ConfigListOptions{}); err != nil {
 		return s, err
