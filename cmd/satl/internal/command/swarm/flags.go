@@ -37,6 +37,9 @@ func setClusterLabel(update *cobra.Command, docker command.Cli, flag, label stri
 			current.Spec.Labels = make(map[string]string)
 		}
 		current.Spec.Labels[label] = cmd.Flags().Lookup(flag).Value.String()
+		if current.Spec.Labels[label] == "" {
+			delete(current.Spec.Labels, label)
+		}
 		return docker.Client().SwarmUpdate(cmd.Context(), current.Version, current.Spec, swarm.UpdateFlags{})
 	})
 }
