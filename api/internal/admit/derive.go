@@ -61,7 +61,7 @@ func (t derivation) level() policy.Level {
 	if level, chosen := policy.Named(t.cluster); chosen {
 		return level
 	}
-	if facts.OfCompose(t.Labels) {
+	if facts.OfCompose(t.Labels) || facts.IsMigration(t.Labels) {
 		return policy.Full
 	}
 	return policy.SafeRollouts

@@ -60,6 +60,7 @@ func TestDefaultsOfNewServices(t *testing.T) {
 	}{
 		{"", "", policy.SafeRollouts},
 		{"", ofCompose, policy.Full},
+		{"", `"satl.facts":"migration",`, policy.Full},
 		{"", withPreset, policy.Full},
 		{"", ofCompose + withNone, policy.Specification},
 		{policy.Production, "", policy.Full},

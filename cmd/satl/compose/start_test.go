@@ -29,12 +29,35 @@ func TestAllowStart(t *testing.T) {
 		"deployed without it": {probed(time.Minute, 0), probed(time.Minute, 0), 0},
 	} {
 		spec := &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: c.file}}
-		allowStart(spec, c.deployed, policy.Probe{})
+		allowStart(spec, c.deployed)
 		if got := guess.In(spec.Labels); got != (guess.Set{Times: true}) {
 			t.Errorf("%s: the daemon reads %+v", name, got)
 		}
 		if got := c.file.Healthcheck.StartPeriod; got != c.want {
 			t.Errorf("%s: start period %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestInheritedProbeKeepsItsTimes(t *testing.T) {
+	inheriting := func(value string) *swarm.ContainerSpec {
+		return &swarm.ContainerSpec{Labels: map[string]string{labelInherit: value}}
+	}
+	for _, c := range []struct {
+		preset   string
+		deployed *swarm.ContainerSpec
+		want     string
+	}{
+		{"", nil, "auto"},
+		{"", inheriting("auto"), "auto"},
+		{"", inheriting("docker"), "docker"},
+		{policy.Production, inheriting("docker"), "auto"},
+		{policy.None, inheriting("auto"), "docker"},
+	} {
+		spec := &swarm.ServiceSpec{TaskTemplate: swarm.TaskSpec{ContainerSpec: inheriting("docker")}}
+		spec.Labels = map[string]string{policy.Label: c.preset}
+		if shortenInherited(spec, c.deployed); spec.TaskTemplate.ContainerSpec.Labels[labelInherit] != c.want {
+			t.Errorf("%q after %v: %v", c.preset, c.deployed, spec.TaskTemplate.ContainerSpec.Labels)
 		}
 	}
 }

@@ -47,7 +47,6 @@ const (
 	RestartWindow
 	UpdateOrder
 	RollbackOrder
-	FailureAction
 	UpdateMonitor
 	RollbackMonitor
 	JobTimeout
@@ -101,7 +100,6 @@ var spellings = [SettingCount]spelling{
 	RestartWindow:   {flag: "--restart-window %s", key: "deploy/restart_policy/window", plain: true},
 	UpdateOrder:     {flag: "--update-order %s", key: "deploy/update_config/order", plain: true},
 	RollbackOrder:   {flag: "--rollback-order %s", key: "deploy/rollback_config/order", plain: true},
-	FailureAction:   {flag: "--update-failure-action %s", key: "deploy/update_config/failure_action", plain: true},
 	UpdateMonitor:   {flag: "--update-monitor %s", key: "deploy/update_config/monitor", plain: true},
 	RollbackMonitor: {flag: "--rollback-monitor %s", key: "deploy/rollback_config/monitor", plain: true},
 	JobTimeout:      {flag: "--label-add satl.job.timeout=%s", key: "deploy/labels/satl.job.timeout"},

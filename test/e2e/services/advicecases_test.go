@@ -159,7 +159,7 @@ var brokenProjects = []brokenProject{
 	},
 	{
 		name: "replaced", settings: settings{remedy.ProbeAction}, says: "let its probe only report", provoke: beginMaintenance, cured: answers,
-		web: `{` + maintenance + `healthcheck: {test: "/app -probe http://127.0.0.1/health", interval: 500ms, timeout: 30s, start_period: 5m, start_interval: 500ms}}`,
+		web: `{` + maintenance + `healthcheck: {test: "/app -probe http://127.0.0.1/health", interval: 500ms, timeout: 30s, start_period: 5m, start_interval: 500ms}, ` + plain + `}`,
 	},
 	{
 		name: "unready", settings: settings{remedy.NoProbe}, says: "To reach it anyway", cured: answers,
@@ -170,7 +170,7 @@ var brokenProjects = []brokenProject{
 	// Warnings of a deploy.
 	{
 		name: "inherit", settings: settings{remedy.ProbeInherit}, says: "has no healthcheck", warns: true,
-		arrange: imageWith("HEALTHCHECK CMD true"), web: `{` + published + `image: "inherit:1"}`,
+		arrange: imageWith("HEALTHCHECK CMD true"), web: `{` + published + `image: "inherit:1", ` + plain + `}`,
 	},
 	{
 		name: "http", settings: settings{remedy.ProbeHTTP, remedy.ProbePort}, says: "has no healthcheck", warns: true,
@@ -197,23 +197,13 @@ var brokenProjects = []brokenProject{
 		web: `{deploy: {restart_policy: {delay: 5s, max_attempts: 3, window: 10s}}}`,
 	},
 	{
-		name: "single", settings: settings{remedy.UpdateOrder}, says: "takes it offline", warns: true,
-		web: `{labels: {` + httpProbe + `, satl.health.profile: automatic}, deploy: {update_config: null}}`,
-	},
-	{
 		name: "shared", settings: settings{remedy.UpdateOrder, remedy.RollbackOrder}, says: "damages most databases", warns: true,
 		web: `{volumes: ["DIR:/data"], deploy: {update_config: {order: start-first}, rollback_config: {order: start-first}}}`,
 	},
-	{
-		name: "overruled", settings: settings{remedy.FailureAction}, says: "keeps its own settings", warns: true,
-		web: `{deploy: {labels: {satl.preset: production}, update_config: {failure_action: pause}}}`,
-		cured: func(p *adviceProject) { // the warning comes only once anyway
-			if action := p.EffectiveSpec(p.name + "_web").UpdateConfig.FailureAction; action != "rollback" {
-				p.T.Errorf("the failure action is %s", action)
-			}
-		},
-	},
 }
+
+// plain gives a service the probe of one from `service create`.
+const plain = "deploy: {labels: {satl.preset: none}}"
 
 // imageWith makes an image with the project's name from app:1 and an instruction.
 func imageWith(instruction string) func(*adviceProject) {

@@ -155,6 +155,7 @@ services:
     ports: ["%d:80"]
     labels: {satl.app.health: "true", satl.health.http: "/hang"}
     healthcheck: {interval: 1s, timeout: 2s, retries: 100, start_period: 60s}
+    deploy: {update_config: {order: stop-first}}
 `, port))
 	awaitVerdict(d, "shop", false, "a container with a probe is starting")
 	d.Docker("stack", "rm", "shop")

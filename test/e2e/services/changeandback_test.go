@@ -43,6 +43,10 @@ type edit struct {
 // editsOf returns the edits of a service. Its spec has Docker's defaults.
 func editsOf(spec swarm.ServiceSpec) []edit {
 	restart := spec.TaskTemplate.RestartPolicy
+	preset := spec.Labels[policy.Label]
+	if facts.Unset(spec.Labels).Has(policy.Preset) {
+		preset = ""
+	}
 	edits := []edit{
 		{change: "--image app:2", back: "--image app:1"},
 		{change: "--env-add A=1", back: "--env-rm A"},
@@ -54,8 +58,8 @@ func editsOf(spec swarm.ServiceSpec) []edit {
 		{change: "--hostname other", back: "--hostname="},
 		{change: "--user 70", back: "--user="},
 		{change: "--stop-grace-period 3s", back: "--stop-grace-period 1s"},
-		{change: "--preset production", back: "--preset=" + spec.Labels["satl.preset"]},
-		{change: "--preset none", back: "--preset=" + spec.Labels["satl.preset"]},
+		{change: "--preset production", back: "--preset=" + preset},
+		{change: "--preset none", back: "--preset=" + preset},
 		{change: "--restart-delay 1s", back: fmt.Sprint("--restart-delay ", *restart.Delay)},
 		{change: "--restart-max-attempts 3", back: "--restart-max-attempts 0"},
 		{change: "--restart-window 1h", back: "--restart-window 0s"},
@@ -111,7 +115,7 @@ func TestChangeAndBack(t *testing.T) {
 	harness.Parallel(t)
 	d := harness.Loaded(t)
 	deployed := map[string]swarm.ServiceSpec{}
-	for project, labels := range map[string]string{"plain": "", "safe": "satl.preset: production"} {
+	for project, labels := range map[string]string{"plain": "satl.preset: none", "safe": ""} {
 		file := filepath.Join(d.Dir, project+".yaml")
 		harness.WriteFile(t, file, fmt.Sprintf(factsProject, project, labels))
 		d.ExpectSatl(0, "", "compose -f "+file+" up -d")

@@ -81,7 +81,7 @@ func TestExistingProjectTakesTheDefaultsOnce(t *testing.T) {
 	if out := p.up(probed + `image: "app:1"`); strings.Contains(out, notice) || p.Service("hello_web").Version != first.Version {
 		t.Errorf("an unchanged file changes the service:\n%s", out)
 	}
-	if out := p.up(probed + `image: "app:2"`); strings.Count(out, notice) != 1 || !strings.Contains(out, "satl.preset: none") {
+	if out := p.up(probed + `image: "app:2"`); strings.Count(out, notice) != 1 || !strings.Contains(out, `satl.preset: "none"`) {
 		t.Errorf("a new image:\n%s", out)
 	}
 	if u := p.EffectiveSpec("hello_web").UpdateConfig; u.FailureAction != "rollback" {

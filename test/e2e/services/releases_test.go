@@ -106,7 +106,7 @@ func TestReleasesUnderLoad(t *testing.T) {
 	d.ExpectSatl(0, "", deploy("3", ""))
 	d.ExpectSatl(0, "back at release 1", "stack rollback --to 1 shop")
 	expectVersion(d, "1", both...)
-	expectRuns(t, data, "1 1 1 bad2 3")
+	expectRuns(t, data, "1 1 bad2 3")
 
 	d.ExpectSatl(1, "the stack was rolled back", deploy("bad4", "")+" --atomic")
 	expectVersion(d, "1", both...)

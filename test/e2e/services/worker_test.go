@@ -130,6 +130,6 @@ func TestReleaseThatExitsWithZeroFails(t *testing.T) {
 		write("")
 		d.ExpectSatl(0, "serving", "compose -f "+file+" up")
 		write(`command: ["true"],`)
-		d.ExpectSatl(1, "paused", "compose -f "+file+" up")
+		d.ExpectSatl(1, "rolled back", "compose -f "+file+" up")
 	}
 }

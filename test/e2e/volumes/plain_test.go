@@ -36,7 +36,8 @@ func TestPlainServiceKeepsItsData(t *testing.T) {
 	}
 	s.ExpectSatl(0, "", "service scale shop_db=1")
 	s.expect("db", readRows, "rows")
-	if labels := s.Service("shop_db").Spec.Labels; len(labels) > 0 {
+	labels := s.Service("shop_db").Spec.Labels
+	if delete(labels, "satl.facts"); len(labels) > 0 { // that says which flags satl was not given
 		t.Errorf("the spec has got the labels %v", labels)
 	}
 

@@ -39,7 +39,7 @@ func (c withoutOrder) ServiceCreate(ctx context.Context, spec swarm.ServiceSpec,
 		if !c.given(kind + "-failure-action") {
 			config.FailureAction = ""
 		}
-		if !c.given(kind+"-monitor") {
+		if !c.given(kind + "-monitor") {
 			config.Monitor = 0
 		}
 	}
