@@ -4,20 +4,16 @@ package admit
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
-	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
-	"satld/internal/model/revision"
 	"satld/internal/util/escape"
 	"satld/internal/util/fault"
-	"satld/orchestrator"
 )
 
 // Purpose is why a client sends specs. All purposes take the steps of Change.admit, except those that cannot apply.
@@ -106,20 +102,6 @@ func (k *Checker) complete(ctx context.Context, spec *swarm.ServiceSpec, current
 	return result, err
 }
 
-// replacesTasks reports whether an update would replace tasks if the service kept its policy. Its admission reports any error.
-func (k *Checker) replacesTasks(ctx context.Context, spec swarm.ServiceSpec, current *api.Service) bool {
-	var copied swarm.ServiceSpec // admission changes it
-	if data, err := json.Marshal(spec); err != nil || json.Unmarshal(data, &copied) != nil {
-		return false
-	}
-	c, err := k.Service(ctx, copied, current, trial)
-	if err != nil {
-		return false
-	}
-	preview, err := c.Preview()
-	return err == nil && preview.Restarts
-}
-
 // admitRelations checks the spec against the other services.
 func (c *Change) admitRelations() error {
 	if c.request.purpose.isPart() {
@@ -197,24 +179,4 @@ func (c *Change) Effects() []string {
 		return nil // the description says what the service keeps
 	}
 	return c.keptWarnings()
-}
-
-// Preview returns what writing an update would change.
-func (c *Change) Preview() (satl.Preview, error) {
-	prepared := c.Next.Copy()
-	if err := c.k.Writer.Prepare(prepared, c.Current, "", ""); err != nil {
-		return satl.Preview{}, err
-	}
-	// On its way to the store, a spec loses its empty lists and maps.
-	encoded, err := prepared.Marshal()
-	if err != nil {
-		return satl.Preview{}, err
-	}
-	next := new(api.ServiceSpec)
-	if err := next.Unmarshal(encoded); err != nil {
-		return satl.Preview{}, err
-	}
-	preview := satl.Preview{Changes: append([]string{}, revision.Changes(&c.Current.Spec, next)...)}
-	c.k.Cluster.Store().View(func(tx store.ReadTx) { preview.Restarts = orchestrator.Replaces(tx, c.Current, next) })
-	return preview, nil
 }

@@ -3,6 +3,7 @@
 package apitest
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
+	"satld/internal/model/facts"
 	"satld/internal/model/policy"
 )
 
@@ -115,6 +117,29 @@ func TestExistingServiceTakesTheDefaultsWithNewTasks(t *testing.T) {
 		next.container += `"Dir":"/srv",`
 		if said := f.updateTo(t, id, next); f.levelOf(id) != want || said != "" {
 			t.Errorf("%s once more: %v, %q", labels, f.levelOf(id), said)
+		}
+	}
+}
+
+// Other defaults would give its tasks another template, and so discard the containers that a stop keeps.
+func TestStopAndStartTakeNoDefaults(t *testing.T) {
+	f := newFixture(t)
+	f.setClusterPreset(t, policy.None)
+	global := probedService(ofCompose)
+	global.spec = `"Mode":{"Global":{}},`
+	id, _ := f.create(t, global.named("web"))
+	f.runTasks(t, id, 1)
+	f.setClusterPreset(t, "")
+	for _, change := range []func(*swarm.ServiceSpec){facts.Stop, func(spec *swarm.ServiceSpec) { facts.Start(spec, 1) }} {
+		s := f.service(t, id)
+		change(&s.Spec)
+		spec, err := json.Marshal(s.Spec)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.must(t, 200, "POST", fmt.Sprintf("/services/%s/update?version=%d", id, s.Version.Index), string(spec))
+		if f.levelOf(id) != policy.Specification {
+			t.Fatalf("stored as %v", &f.storedService(id).Spec)
 		}
 	}
 }
