@@ -48,7 +48,7 @@ func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher)
 	writer := objects.ServiceWriter{Cluster: c, Pin: cfg.Images.Pin}
 	checker := &admit.Checker{
 		Cluster: c, Writer: writer, Networks: cfg.NetworkOps, Joiner: joiner, Images: cfg.Images, Containers: cfg.Containers,
-		NodeName: cfg.NodeName, Runtime: cfg.Runtime, PortBusy: cfg.PortBusy,
+		NodeID: c.NodeID, NodeName: cfg.NodeName, Runtime: cfg.Runtime, PortBusy: cfg.PortBusy,
 	}
 
 	b := &builds.Handler{Builder: cfg.Builder, Joiner: joiner}

@@ -144,6 +144,7 @@ func (t *taskAgent) describe(ctx context.Context) (*api.NodeDescription, error) 
 	maps.Copy(labels, d.Engine.Labels)
 	labels[swarmspec.AddrLabel] = t.addr
 	labels[swarmspec.FixedAddressesLabel] = "true"
+	labels[swarmspec.DefaultsLabel] = "true"
 	// Managers of release 0.7.0 refuse features while a node lacks these two.
 	labels[swarmspec.CanariesLabel] = "true"
 	labels[taskopts.Label] = "true"

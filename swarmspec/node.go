@@ -22,6 +22,8 @@ const (
 	PoolLabel = "satl.network-pool"
 	// FixedAddressesLabel is set by release 0.7.0 and later ones.
 	FixedAddressesLabel = "satl.fixed-addresses"
+	// DefaultsLabel is set by the releases that give a service a policy without a preset.
+	DefaultsLabel = "satl.defaults"
 )
 
 // ReadyLabel is the label that operators set to "false" to withdraw a task or a node from
@@ -59,4 +61,9 @@ func NodeName(node *api.Node) string {
 // tell, because a build may put any text there.
 func TooOld(node *api.Node) bool {
 	return EngineLabel(node, AddrLabel) != "" && EngineLabel(node, FixedAddressesLabel) == ""
+}
+
+// DropsDefaults reports whether a node is a manager that would take a default policy from a service at its next deploy.
+func DropsDefaults(node *api.Node) bool {
+	return node.Spec.DesiredRole == api.NodeRoleManager && EngineLabel(node, AddrLabel) != "" && EngineLabel(node, DefaultsLabel) == ""
 }

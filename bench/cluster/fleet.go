@@ -161,6 +161,7 @@ func (f *fleet) start(ctx context.Context, i int, sec *ca.SecurityConfig, manage
 		}
 		a.description.Engine.Labels[swarmspec.AddrLabel] = l.Addr().String()
 		a.description.Engine.Labels[swarmspec.FixedAddressesLabel] = "true"
+		a.description.Engine.Labels[swarmspec.DefaultsLabel] = "true"
 		logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
 		w.table = traffic.New(traffic.Config{Redirector: &w.filter, Logger: logger})
 		w.table.Settled()

@@ -34,6 +34,7 @@ type Checker struct {
 		List() []executor.Snapshot
 		Get(nameOrID string) (executor.Snapshot, error)
 	}
+	NodeID   func() string
 	NodeName string
 	Runtime  string                               // the OCI runtime, by name or path
 	PortBusy func(proto string, port uint32) bool // see PortInUse

@@ -19,21 +19,37 @@ import (
 	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
+	"satld/internal/util/escape"
+	"satld/swarmspec"
 )
 
 // derivation is a spec, with all else that decides about its policy.
 type derivation struct {
 	*swarm.ServiceSpec
-	current  *api.Service      // nil at creation
-	cluster  map[string]string // its labels
-	onHost   bool              // its tasks are in the host's network
-	replaces bool              // the update replaces its tasks in any case; only set if that decides about its level
+	current    *api.Service      // nil at creation
+	cluster    map[string]string // its labels
+	oldManager string            // the name of a manager with release 0.7.0, if there is one
+	onHost     bool              // its tasks are in the host's network
+	replaces   bool              // the update replaces its tasks in any case; only set if that decides about its level
 }
 
 // derivationOf describes a spec. current is the service to update, nil at creation.
 func (k *Checker) derivationOf(spec *swarm.ServiceSpec, current *api.Service) derivation {
 	onHost := slices.ContainsFunc(taskNetworks(spec), func(at swarm.NetworkAttachmentConfig) bool { return k.isHostNetwork(at.Target) })
-	return derivation{ServiceSpec: spec, current: current, cluster: k.clusterLabels(), onHost: onHost}
+	return derivation{ServiceSpec: spec, current: current, cluster: k.clusterLabels(), oldManager: k.oldManager(), onHost: onHost}
+}
+
+func (k *Checker) oldManager() (name string) {
+	if s := k.Cluster.Store(); s != nil {
+		s.View(func(tx store.ReadTx) {
+			for n := range storepeek.EachNode(tx) {
+				if swarmspec.DropsDefaults(n) && n.ID != k.NodeID() { // its own description may be from before the upgrade
+					name = swarmspec.NodeName(n)
+				}
+			}
+		})
+	}
+	return name
 }
 
 func (k *Checker) clusterLabels() (labels map[string]string) {
@@ -60,6 +76,12 @@ func (t derivation) level() policy.Level {
 	}
 	if level, chosen := policy.Named(t.cluster); chosen {
 		return level
+	}
+	if t.oldManager != "" { // an unchanged file that it deploys would replace the tasks, and run the jobs again
+		if wasChosen {
+			return policy.Specification
+		}
+		return stored
 	}
 	if facts.OfCompose(t.Labels) || facts.IsMigration(t.Labels) {
 		return policy.Full
@@ -126,6 +148,9 @@ func (t derivation) apply() (warnings []string) {
 	record.Settle(t.ServiceSpec, t.storedSpec())
 	if t.replaces {
 		return t.newLevel(level)
+	}
+	if t.current == nil && t.oldManager != "" && cmp.Or(t.Labels[policy.Label], t.cluster[policy.Label]) == "" {
+		return []string{escape.Line(fmt.Sprintf("service %s gets the defaults of release 0.7.0, because manager %s runs that release", t.Name, t.oldManager))}
 	}
 	return t.newOrder(record, derives)
 }

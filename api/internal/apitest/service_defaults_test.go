@@ -15,6 +15,7 @@ import (
 	"satld/api/satl"
 	"satld/internal/model/facts"
 	"satld/internal/model/policy"
+	"satld/swarmspec"
 )
 
 const (
@@ -140,6 +141,28 @@ func TestStopAndStartTakeNoDefaults(t *testing.T) {
 		f.must(t, 200, "POST", fmt.Sprintf("/services/%s/update?version=%d", id, s.Version.Index), string(spec))
 		if f.levelOf(id) != policy.Specification {
 			t.Fatalf("stored as %v", &f.storedService(id).Spec)
+		}
+	}
+}
+
+func TestDefaultsWaitForAllManagers(t *testing.T) {
+	for _, c := range []struct {
+		role     api.NodeRole
+		upgraded string
+		want     policy.Level
+	}{
+		{api.NodeRoleManager, "", policy.Specification},
+		{api.NodeRoleManager, "true", policy.Full},
+		{api.NodeRoleWorker, "", policy.Full},
+	} {
+		f := newFixture(t)
+		f.cluster.update(t, func(tx store.Tx) error {
+			engine := &api.EngineDescription{Labels: map[string]string{swarmspec.AddrLabel: "192.0.2.2:2377", swarmspec.DefaultsLabel: c.upgraded}}
+			return store.CreateNode(tx, &api.Node{ID: "other", Spec: api.NodeSpec{DesiredRole: c.role}, Description: &api.NodeDescription{Engine: engine}})
+		})
+		id, warnings := f.create(t, probedService(ofCompose).named("web"))
+		if f.levelOf(id) != c.want || strings.Contains(fmt.Sprint(warnings), "manager other") != (c.want == policy.Specification) {
+			t.Errorf("%+v: %v, warnings %q", c, f.levelOf(id), warnings)
 		}
 	}
 }
