@@ -8,8 +8,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-var callsTotal = prometheus.NewDesc("satl_notification_calls_total", "Calls of this manager to the webhook or the heartbeat URL, by result: delivered or failed.",
-	[]string{"receiver", "result"}, nil)
+func describe(name, help string, labels ...string) *prometheus.Desc {
+	return prometheus.NewDesc(name, help, labels, nil)
+}
+
+var callsTotal = describe("satl_notification_calls_total", "Calls of this manager to the webhook or the heartbeat URL, by result: delivered or failed.", "receiver", "result")
 
 type outcome struct {
 	to     target
