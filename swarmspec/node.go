@@ -22,7 +22,7 @@ const (
 	PoolLabel = "satl.network-pool"
 	// FixedAddressesLabel is set by release 0.7.0 and later ones.
 	FixedAddressesLabel = "satl.fixed-addresses"
-	// DefaultsLabel is set by the releases that give a service a policy without a preset.
+	// DefaultsLabel is set by the releases that give each service a default policy.
 	DefaultsLabel = "satl.defaults"
 )
 

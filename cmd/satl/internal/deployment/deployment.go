@@ -35,8 +35,8 @@ type Flags struct {
 
 // AddFlags adds the flags of a deploy to a command.
 func AddFlags(cmd *cobra.Command) *Flags {
-	f := &Flags{cmd: cmd, preset: labelflag.Value{TypeName: "production|none"}}
-	cmd.Flags().Var(&f.preset, "preset", labelflag.PresetUsage)
+	f := &Flags{cmd: cmd}
+	labelflag.Policy.AddTo(cmd, &f.preset)
 	cmd.Flags().BoolVar(&f.DryRun, "dry-run", false, "Print what would change and which services would restart, and change nothing")
 	cmd.Flags().Var(&f.timeout, "wait-timeout", "Wait for the services, for at most this time (0s: no limit). The rollouts continue after that")
 	cmd.Flags().BoolVar(&f.Atomic, "atomic", false, "Wait, and roll all services back if one fails or --wait-timeout (here "+atomicTimeout.String()+" by default) has passed")

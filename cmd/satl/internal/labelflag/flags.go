@@ -31,9 +31,6 @@ type Flag struct {
 const (
 	labelHTTP    = "satl.health.http"
 	labelInherit = "satl.health.inherit"
-
-	// PresetUsage is the help of --preset.
-	PresetUsage = "Choose the defaults: production for those of a Compose project, none for Swarm's"
 )
 
 // Labels of services for which the cluster can have a default.
@@ -42,9 +39,21 @@ const (
 	LabelEject   = "satl.traffic.eject"
 )
 
+// Policy is the flag that chooses the defaults of a service, a deploy or a cluster.
+var Policy = Flag{
+	Name: "preset", Label: policy.Label, Service: true, value: "production|none",
+	usage: "Choose the defaults: production for those of a Compose project, none for Swarm's",
+}
+
+// AddTo adds a flag with a value to a command that sets the label itself.
+func (f Flag) AddTo(cmd *cobra.Command, value *Value) {
+	value.TypeName = f.value
+	cmd.Flags().Var(value, f.Name, f.usage)
+}
+
 // ServiceFlags are the label flags of services.
 var ServiceFlags = withReadyFlags([]Flag{
-	{Name: "preset", Label: policy.Label, Service: true, value: "production|none", usage: PresetUsage},
+	Policy,
 	{Name: "health-http", Label: labelHTTP, kind: true, value: "path", usage: "Probe by HTTP: GET this path, such as /health"},
 	{Name: "health-port", Label: labelHTTP + ".port", value: "port", usage: "Container port for --health-http or --health-https (default: target of the first published port)"},
 	{Name: "health-pass", Label: labelHTTP + ".pass", value: "codes", usage: "HTTP status codes that pass, such as 200-399"},

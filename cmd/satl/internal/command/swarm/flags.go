@@ -9,7 +9,6 @@ import (
 
 	"satld/cmd/satl/internal/cmdtree"
 	"satld/cmd/satl/internal/labelflag"
-	"satld/internal/model/policy"
 )
 
 // addClusterDefaults lets swarm update set the cluster's defaults for labels of services.
@@ -17,10 +16,10 @@ func addClusterDefaults(update *cobra.Command, docker command.Cli) {
 	const unless = ", unless their own label says otherwise"
 	update.Flags().Bool("dns-vip", false, "Resolve the names of services to their virtual IPs"+unless)
 	update.Flags().Bool("eject", false, "Eject the failing tasks of services before their verdict"+unless)
-	update.Flags().Var(&labelflag.Value{TypeName: "production|none"}, "preset", labelflag.PresetUsage)
+	labelflag.Policy.AddTo(update, new(labelflag.Value))
 	setClusterLabel(update, docker, "dns-vip", labelflag.LabelNameVIP)
 	setClusterLabel(update, docker, "eject", labelflag.LabelEject)
-	setClusterLabel(update, docker, "preset", policy.Label)
+	setClusterLabel(update, docker, labelflag.Policy.Name, labelflag.Policy.Label)
 }
 
 // setClusterLabel makes a flag set a label of the cluster.
