@@ -96,7 +96,7 @@ func (s *Stack) Follow(step Step, written []string) Result {
 
 // staying returns those of some services that a rollback to a release does not remove later. With 0, it returns all.
 func (s *Stack) staying(names []string, release uint64) []string {
-	target := s.last(func(r *Release) bool { return r.Number == release })
+	target := s.Numbered(release)
 	if target == nil {
 		return names
 	}
