@@ -134,7 +134,8 @@ func (t derivation) apply() (warnings []string) {
 		putLabel(&t.Labels, policy.Label, policy.Production)
 		record.Unset = policy.Preset
 	}
-	record.Settle(t.ServiceSpec, t.storedSpec()) // the defaults depend on the user's own settings only
+	mixed := t.oldManager != ""
+	record.Settle(t.ServiceSpec, t.storedSpec(), mixed) // the defaults depend on the user's own settings only
 	record.Filled = t.fill(derives)
 	if level == policy.SafeRollouts {
 		record.Filled |= policy.RolloutRules
@@ -145,11 +146,11 @@ func (t derivation) apply() (warnings []string) {
 	if derives != 0 || facts.Unchosen(t.storedLabels()) != 0 {
 		record.Unset |= t.unsetChoices()
 	}
-	record.Settle(t.ServiceSpec, t.storedSpec())
+	record.Settle(t.ServiceSpec, t.storedSpec(), mixed)
 	if t.replaces {
 		return t.newLevel(level)
 	}
-	if t.current == nil && t.oldManager != "" && cmp.Or(t.Labels[policy.Label], t.cluster[policy.Label]) == "" {
+	if t.current == nil && mixed && cmp.Or(t.Labels[policy.Label], t.cluster[policy.Label]) == "" {
 		return []string{escape.Line(fmt.Sprintf("service %s gets the defaults of release 0.7.0, because manager %s runs that release", t.Name, t.oldManager))}
 	}
 	return t.newOrder(record, derives)

@@ -32,7 +32,7 @@ func TestMarkOfNoRestartKeyIsNoSetting(t *testing.T) {
 	}{
 		"attempts":           {func(s *swarm.ServiceSpec) { s.TaskTemplate.RestartPolicy.MaxAttempts = new(uint64(3)) }, 0, true},
 		"window":             {func(s *swarm.ServiceSpec) { s.TaskTemplate.RestartPolicy.Window = new(time.Hour) }, time.Hour, true},
-		"no window":          {func(s *swarm.ServiceSpec) { s.TaskTemplate.RestartPolicy.Window = nil }, 60001 * time.Millisecond, true},
+		"no window":          {func(s *swarm.ServiceSpec) { s.TaskTemplate.RestartPolicy.Window = nil }, 0, true},
 		"condition":          {func(s *swarm.ServiceSpec) { s.TaskTemplate.RestartPolicy.Condition = "any" }, 0, false},
 		"the same condition": {func(s *swarm.ServiceSpec) { facts.ChooseRestart(s) }, 0, false},
 	} {

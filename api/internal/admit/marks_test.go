@@ -3,6 +3,7 @@
 package admit
 
 import (
+	"cmp"
 	"reflect"
 	"testing"
 	"time"
@@ -56,18 +57,24 @@ func TestUnchangedFileKeepsItsTasksAndRevision(t *testing.T) {
 }
 
 // A manager of release 0.7.0 stores the window that its client sends, and its leader compares that with the tasks'.
-func TestNewServiceHasOnlyTheMarkThatRelease070Compares(t *testing.T) {
-	spec, ofRelease := presetSpec(t, presetProbe, ""), presetSpec(t, presetProbe, "")
+func TestNewServiceHasTheWindowMarkOnlyBesideAnOldManager(t *testing.T) {
+	for client, mark := range map[string]func(*swarm.ServiceSpec){"0.7.0": markAsRelease070, "today": markAsToday} {
+		for oldManager, want := range map[string]time.Duration{"": 0, "m1": 60001 * time.Millisecond} {
+			spec := presetSpec(t, presetProbe, "")
+			mark(spec)
+			derivation{ServiceSpec: spec, oldManager: oldManager}.apply()
+			window := *cmp.Or(spec.TaskTemplate.RestartPolicy.Window, new(time.Duration))
+			if r := facts.OfRequest(spec); window != want || !r.MayComplete {
+				t.Errorf("client %s, old manager %q: the window is %v, and the facts are %+v", client, oldManager, window, r)
+			}
+		}
+	}
+}
+
+func TestNewServiceHasItsFactsInOneLabel(t *testing.T) {
+	spec := presetSpec(t, presetProbe, "")
 	markAsToday(spec)
-	markAsRelease070(ofRelease)
 	service, _ := storeWithPreset(t, spec, nil, none)
-	want, err := storedSpec(ofRelease)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !reflect.DeepEqual(service.Spec.Task.Restart, want.Task.Restart) {
-		t.Errorf("the restart policy is %v, want %v", service.Spec.Task.Restart, want.Task.Restart)
-	}
 	if got := service.Spec.Annotations.Labels; len(got) != 1 || got[facts.Label] != "migration,may-complete,docker-times" {
 		t.Errorf("labels %v", got)
 	}

@@ -136,12 +136,13 @@ func HasParallelismOne(spec *swarm.ServiceSpec) bool {
 
 // Settle writes the record into a spec that is about to be stored, in all its forms. So it restores the marks that a change
 // of a setting has overwritten, and removes those that it would turn into settings. stored is the spec so far, or nil.
-func (r Record) Settle(spec *swarm.ServiceSpec, stored *api.ServiceSpec) {
+// mixed means that a manager runs release 0.7.0.
+func (r Record) Settle(spec *swarm.ServiceSpec, stored *api.ServiceSpec, mixed bool) {
 	r.PutLabels(spec)
 	if r.Stopped {
 		keepStopped(spec)
 	}
-	settleWindow(spec.TaskTemplate.RestartPolicy, r.MayComplete, stored)
+	settleWindow(spec.TaskTemplate.RestartPolicy, r.MayComplete, stored, mixed)
 }
 
 // ChooseRestart records that the user has set the restart condition in an update. Only the client can tell if it keeps its value.

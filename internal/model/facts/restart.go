@@ -17,7 +17,7 @@ const BriefRun = time.Minute
 // A window means nothing without that limit, and no user would choose this value.
 //
 // Release 0.7.0 understands Label alone, but its clients send this mark, and its managers store it. If the tasks lacked
-// the mark, its leader would then replace them for an unchanged file. So settleWindow writes it while clusters mix with 0.7.0.
+// the mark, its leader would then replace them for an unchanged file. So settleWindow writes it while there is such a manager.
 const windowMark = time.Minute + time.Millisecond
 
 // restartPolicy is the part of a restart policy that concerns the mark.
@@ -84,9 +84,9 @@ func MarkMayComplete(spec *swarm.ServiceSpec) {
 }
 
 // settleWindow decides whether a policy that is about to be stored has the mark. stored is the spec so far, or nil.
-func settleWindow(p *swarm.RestartPolicy, mayComplete bool, stored *api.ServiceSpec) {
+func settleWindow(p *swarm.RestartPolicy, mayComplete bool, stored *api.ServiceSpec, mixed bool) {
 	requested := requestedPolicy(p)
-	marked := mayComplete && requested.attempts == 0 // with a limit, the window would have an effect
+	marked := mixed && mayComplete && requested.attempts == 0 // with a limit, the window would have an effect
 	if stored != nil && MayComplete(stored) == mayComplete {
 		if old := storedPolicy(stored.Task.Restart); old.unmarked() == requested.unmarked() {
 			marked = old.window == windowMark // the mark alone must not replace tasks

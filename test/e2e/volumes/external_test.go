@@ -57,7 +57,7 @@ func TestExternalVolumeIsNeverCreated(t *testing.T) {
 		if err := manager.Change(service, func(spec *swarm.ServiceSpec) {
 			record := facts.OfRequest(spec)
 			record.External = ""
-			record.Settle(spec, nil)
+			record.Settle(spec, nil, false)
 		}); err != nil {
 			t.Fatal(err)
 		}
