@@ -112,24 +112,3 @@ func (r *Reader) changedPauses(tx store.ReadTx, s satl.Status, previous time.Tim
 	}
 	return changed
 }
-
-// savePauses writes the result of changedPauses.
-func savePauses(db *store.MemoryStore, changed map[string]pauses) error {
-	if len(changed) == 0 {
-		return nil
-	}
-	return db.Batch(func(b *store.Batch) error {
-		for id, p := range changed {
-			err := b.Update(func(tx store.Tx) error {
-				if p.Since.IsZero() {
-					return store.DeleteResource(tx, pausesPrefix+id)
-				}
-				return records.Put(tx, pausesKind, pausesPrefix+id, p)
-			})
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}

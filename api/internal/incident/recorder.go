@@ -14,6 +14,7 @@ import (
 
 	"satld/api/internal/served"
 	"satld/api/satl"
+	"satld/internal/store/records"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/loop"
 )
@@ -66,7 +67,7 @@ func (r *Recorder) Record(ctx context.Context, s satl.Status, gap Gap) ([]Sighti
 	if err := j.save(r.Store); err != nil {
 		return nil, fmt.Errorf("store incidents: %w", err)
 	}
-	if err := savePauses(r.Store, paused); err != nil {
+	if err := records.Replace(r.Store, pausesKind, pausesPrefix, paused); err != nil {
 		return nil, fmt.Errorf("store the pauses of services: %w", err)
 	}
 	if err := served.Save(r.Store, s, r.previous); err != nil {

@@ -58,17 +58,7 @@ func (r Record) after(d satl.Diagnosis, previous, now time.Time) Record {
 func Save(db *store.MemoryStore, s satl.Status, previous time.Time) error {
 	var changed map[string]Record
 	db.View(func(tx store.ReadTx) { changed = changes(tx, s, cmp.Or(previous, s.At)) })
-	if len(changed) == 0 {
-		return nil
-	}
-	return db.Batch(func(b *store.Batch) error {
-		for id, r := range changed {
-			if err := b.Update(func(tx store.Tx) error { return put(tx, id, r) }); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	return records.Replace(db, kind, idPrefix, changed)
 }
 
 // changes returns the records that differ from the stored ones, by the IDs of their services.
@@ -87,11 +77,4 @@ func changes(tx store.ReadTx, s satl.Status, previous time.Time) map[string]Reco
 		}
 	}
 	return changed
-}
-
-func put(tx store.Tx, serviceID string, r Record) error {
-	if r == (Record{}) {
-		return store.DeleteResource(tx, idPrefix+serviceID)
-	}
-	return records.Put(tx, kind, idPrefix+serviceID, r)
 }

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	gogotypes "github.com/gogo/protobuf/types"
@@ -52,6 +53,27 @@ func Put(tx store.Tx, kind, id string, value any) error {
 	return store.CreateResource(tx, &api.Resource{
 		ID: id, Kind: kind, Annotations: api.Annotations{Name: kind + "." + id},
 		Payload: &gogotypes.Any{TypeUrl: kind + "/v1", Value: payload},
+	})
+}
+
+// Replace writes some resources in a batch, by their IDs after a prefix. A zero value deletes its resource.
+func Replace[T any](db *store.MemoryStore, kind, idPrefix string, values map[string]T) error {
+	if len(values) == 0 {
+		return nil
+	}
+	return db.Batch(func(b *store.Batch) error {
+		for id, value := range values {
+			err := b.Update(func(tx store.Tx) error {
+				if reflect.ValueOf(value).IsZero() {
+					return store.DeleteResource(tx, idPrefix+id)
+				}
+				return Put(tx, kind, idPrefix+id, value)
+			})
+			if err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 }
 
