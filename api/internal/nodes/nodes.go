@@ -108,6 +108,15 @@ func (h *Handler) inspect(w http.ResponseWriter, r *http.Request) error {
 	return httpx.WriteJSON(w, http.StatusOK, h.render(n))
 }
 
+// change applies objects.UpdateNode to the node that a request names.
+func (h *Handler) change(r *http.Request, edit func(*api.Node) (write bool, err error)) error {
+	found, err := objects.FindNode(r.Context(), h.Cluster, httpx.PathVar(r, "id"))
+	if err != nil {
+		return err
+	}
+	return objects.UpdateNode(r.Context(), h.Cluster, found.ID, edit)
+}
+
 // update changes the role, availability, name and labels of a node.
 func (h *Handler) update(_ http.ResponseWriter, r *http.Request, spec swarm.NodeSpec) error {
 	version, err := httpx.QueryVersion(r, "node")
@@ -121,11 +130,7 @@ func (h *Handler) update(_ http.ResponseWriter, r *http.Request, spec swarm.Node
 	if _, err := orchestrator.DrainDeadline(spec.Labels); err != nil {
 		return fault.Invalid("%v", err)
 	}
-	found, err := objects.FindNode(r.Context(), h.Cluster, httpx.PathVar(r, "id"))
-	if err != nil {
-		return err
-	}
-	return objects.UpdateNode(r.Context(), h.Cluster, found.ID, func(n *api.Node) (bool, error) {
+	return h.change(r, func(n *api.Node) (bool, error) {
 		if objects.SpecIndex(convert.NodeFromGRPC(*n).Spec) != version {
 			return false, objects.ErrStale
 		}
@@ -160,11 +165,7 @@ func (h *Handler) remove(_ http.ResponseWriter, r *http.Request) error {
 // does.
 func (h *Handler) setReady(ready bool) httpx.HandlerFunc {
 	return func(_ http.ResponseWriter, r *http.Request) error {
-		found, err := objects.FindNode(r.Context(), h.Cluster, httpx.PathVar(r, "id"))
-		if err != nil {
-			return err
-		}
-		return objects.UpdateNode(r.Context(), h.Cluster, found.ID, func(n *api.Node) (bool, error) {
+		return h.change(r, func(n *api.Node) (bool, error) {
 			return cluster.SetReady(&n.Spec.Annotations, ready), nil
 		})
 	}
@@ -179,11 +180,7 @@ func (h *Handler) drain(w http.ResponseWriter, r *http.Request) error {
 	if in.Deadline != nil && *in.Deadline < 0 {
 		return fault.Invalid("the deadline must be 0s or more, not %v", *in.Deadline)
 	}
-	found, err := objects.FindNode(r.Context(), h.Cluster, httpx.PathVar(r, "id"))
-	if err != nil {
-		return err
-	}
-	err = objects.UpdateNode(r.Context(), h.Cluster, found.ID, func(n *api.Node) (bool, error) {
+	err := h.change(r, func(n *api.Node) (bool, error) {
 		n.Spec.Availability = api.NodeAvailabilityDrain
 		if in.Deadline != nil {
 			if n.Spec.Annotations.Labels == nil {
