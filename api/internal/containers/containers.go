@@ -226,13 +226,7 @@ func (h *Handler) inspect(w http.ResponseWriter, r *http.Request) error {
 
 func (h *Handler) top(w http.ResponseWriter, r *http.Request) error {
 	titles, rows, err := h.Containers.Top(r.Context(), httpx.PathVar(r, "name"), r.URL.Query().Get("ps_args"))
-	if err != nil {
-		return err
-	}
-	if rows == nil {
-		rows = [][]string{}
-	}
-	return httpx.WriteJSON(w, http.StatusOK, &container.TopResponse{Titles: titles, Processes: rows})
+	return httpx.Result(w, &container.TopResponse{Titles: titles, Processes: append([][]string{}, rows...)}, err)
 }
 
 // statsInterval is the time between two readings, as in Docker.

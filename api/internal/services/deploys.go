@@ -40,10 +40,7 @@ func (h *Handler) startDeploy(w http.ResponseWriter, r *http.Request, in satl.St
 		out.DeployStatus, err = h.Cluster.RunDeploy(r.Context(), deploys.Request{Deploy: d})
 		return err
 	})
-	if err != nil {
-		return err
-	}
-	return httpx.WriteJSON(w, http.StatusOK, out)
+	return httpx.Result(w, out, err)
 }
 
 func (h *Handler) inspectDeploy(w http.ResponseWriter, r *http.Request) (err error) {

@@ -37,11 +37,8 @@ func (h *Handler) deployStack(w http.ResponseWriter, r *http.Request, in satl.De
 		out, err = h.writeStep(r.Context(), step, specs)
 		return err
 	})
-	if err != nil {
-		return err
-	}
 	out.Warnings, out.Descriptions = effects.Warnings, effects.Descriptions
-	return httpx.WriteJSON(w, http.StatusOK, out)
+	return httpx.Result(w, out, err)
 }
 
 // admitStack calls write with the admitted specs of a request, and returns what the user should know about them.

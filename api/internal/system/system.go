@@ -268,10 +268,8 @@ const authTimeout = 15 * time.Second
 func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, auth registry.AuthConfig) error {
 	ctx, cancel := context.WithTimeout(r.Context(), authTimeout)
 	defer cancel()
-	if err := h.Registries.Login(ctx, auth.ServerAddress, credentials.FromDocker(auth)); err != nil {
-		return err
-	}
-	return httpx.WriteJSON(w, http.StatusOK, &registry.AuthenticateOKBody{Status: "Login Succeeded"})
+	err := h.Registries.Login(ctx, auth.ServerAddress, credentials.FromDocker(auth))
+	return httpx.Result(w, &registry.AuthenticateOKBody{Status: "Login Succeeded"}, err)
 }
 
 // Usage measures each kind of object for /system/df.
