@@ -18,6 +18,7 @@ import (
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/util/fault"
+	"satld/internal/util/nested"
 	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
@@ -157,15 +158,11 @@ func usersOf(ports []*api.PortConfig) portUsers {
 
 func (u portUsers) add(name string, ports []redirect.Port) {
 	for _, p := range ports {
-		users, wanted := u[p.Published]
-		if !wanted {
+		if _, wanted := u[p.Published]; !wanted {
 			continue
 		}
-		if users == nil {
-			u[p.Published] = make(map[redirect.Key]string)
-		}
 		for _, key := range p.Keys() {
-			u[p.Published][key] = name
+			nested.Put(u, p.Published, key, name)
 		}
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"satld/internal/util/nested"
 )
 
 // Label is the engine label in which a node reports its broken paths to the managers.
@@ -95,17 +97,11 @@ func Summarize(problems map[string][]Problem, name func(id string) string) (line
 		node string
 	}
 	others := make(map[end]map[string]bool)
-	add := func(e end, other string) {
-		if others[e] == nil {
-			others[e] = make(map[string]bool)
-		}
-		others[e][other] = true
-	}
 	for node, own := range problems {
 		for _, p := range own {
 			for _, other := range p.Nodes {
-				add(end{p.Fault, node}, other)
-				add(end{p.Fault, other}, node)
+				nested.Put(others, end{p.Fault, node}, other, true)
+				nested.Put(others, end{p.Fault, other}, node, true)
 			}
 		}
 	}
