@@ -79,7 +79,7 @@ type Config struct {
 	KeySettle   duration   `toml:"key_settle"`
 	NodeHealth  NodeHealth `toml:"node_health"`
 
-	notes string      `toml:"-"` // about keys that SatL has and satld does not, one on each line
+	notes []string    `toml:"-"` // about keys that SatL has and satld does not
 	file  *configFile `toml:"-"`
 
 	teardown bool `toml:"-"` // set by satld cleanup

@@ -63,7 +63,7 @@ func (c *Config) decode(data []byte) (keys []string, err error) {
 	if err := cmp.Or(err, checkKeys(keys)); err != nil {
 		return nil, err
 	}
-	c.notes = strings.Join(notes, "\n")
+	c.notes = notes
 	return keys, nil
 }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/moby/swarmkit/v2/ca"
@@ -103,10 +102,8 @@ func satlFlags(f *pflag.FlagSet) {
 }
 
 // satlNotes returns what a user of SatL should know about the configuration.
-func (c Config) satlNotes() (notes []string) {
-	if c.notes != "" {
-		notes = strings.Split(c.notes, "\n")
-	}
+func (c Config) satlNotes() []string {
+	notes := slices.Clone(c.notes)
 	if v := os.Getenv("RUST_LOG"); v != "" {
 		notes = append(notes, fmt.Sprintf("RUST_LOG=%s has no effect: use --log-level", v))
 	}
