@@ -55,7 +55,7 @@ func (d *daemon) findings() []finding.Finding {
 	ctx := context.Background()
 	u := checkup{runtime: d.host.runtime.Findings(), networks: d.host.networks.Check(ctx, d.cfg.networks(d.log))}
 	if r := d.host.serving; r != nil {
-		u.served, u.served6 = r.proxiedPorts()
+		u.served, u.served6 = proxiedPorts(d.pools())
 		if filter, ok := r.packetFilter.(*nft.Redirector); ok {
 			u.nft = filter.Finding
 		}

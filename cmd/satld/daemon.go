@@ -209,7 +209,7 @@ func (d *daemon) openTraffic(ctx context.Context) {
 	d.traffic = traffic.New(traffic.Config{
 		Addresses: addresses, WatchDraining: d.cfg.Redirect == "pf",
 		Redirector: d.host.redirect, Forwarder: d.host.forwarder(), Drops: d.host.drops, Logger: d.log, Registerer: d.metrics, SettleRemote: settleRemote,
-		Subnets: func() []redirect.Subnet { return subnets(d.host.networks) },
+		Subnets: func() []redirect.Subnet { return subnetsOf(d.host.networks.List()) },
 		Tunnels: func() redirect.Tunnels { return tunnelRules(d.host.networks.Inlets(), d.senders) },
 		Network: func(id string) traffic.Network { return namedNetwork(d.host.networks, id) },
 		Known:   services.Named,

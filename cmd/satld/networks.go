@@ -68,9 +68,7 @@ func (a *announcedNetworks) announce(ctx context.Context) {
 	}
 }
 
-// subnets returns the networks in the form that the packet filter needs.
-func subnets(networks *network.Manager) []redirect.Subnet { return subnetsOf(networks.List()) }
-
+// subnetsOf returns the networks in the form that the packet filter needs.
 func subnetsOf(networks []network.Network) []redirect.Subnet {
 	var out []redirect.Subnet
 	for _, n := range network.Bridged(networks) {

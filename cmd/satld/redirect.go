@@ -72,12 +72,8 @@ func (r *withForwarder) Cut(ctx context.Context, flows []redirect.Flow) error {
 const mostChecked = 20
 
 // proxiedPorts returns the ports on which the forwarder accepts connections of other hosts, by their family.
-func (r *withForwarder) proxiedPorts() (ipv4, ipv6 []firewall.Port) {
-	pools := r.pools.Load()
-	if pools == nil {
-		return nil, nil
-	}
-	for _, p := range *pools {
+func proxiedPorts(pools []redirect.Pool) (ipv4, ipv6 []firewall.Port) {
+	for _, p := range pools {
 		port := firewall.Port{Proto: p.Proto, First: int(p.Published)}
 		switch {
 		case !p.Proxied() || p.HostIP.IsLoopback():
