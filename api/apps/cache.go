@@ -57,7 +57,9 @@ type verdicts struct {
 // healthy.
 func New(o Options) *Cache {
 	o.Logger = cmp.Or(o.Logger, slog.Default())
-	return &Cache{Options: o}
+	c := &Cache{Options: o}
+	c.now.Store(new(verdicts))
+	return c
 }
 
 // Run updates the verdicts immediately and then periodically until ctx is done.
@@ -98,11 +100,7 @@ func (c *Cache) refresh(ctx context.Context, now time.Time) {
 func (c *Cache) logChanges(was, is *verdicts) {
 	for _, name := range slices.Sorted(maps.Keys(is.all)) {
 		v := is.all[name]
-		known := false
-		before := satl.App{}
-		if was != nil {
-			before, known = was.all[name]
-		}
+		before, known := was.all[name]
 		if !v.Gated || known && before.Healthy == v.Healthy && before.Rule == v.Rule {
 			continue
 		}
@@ -138,9 +136,6 @@ func (c *Cache) onThisNode(v satl.App) satl.App {
 // All returns the verdicts on all known applications, sorted by name.
 func (c *Cache) All() []satl.App {
 	found, ok := c.lastPass()
-	if found == nil {
-		return []satl.App{}
-	}
 	all := make([]satl.App, 0, len(found.all))
 	for _, name := range slices.Sorted(maps.Keys(found.all)) {
 		if !ok {
@@ -152,16 +147,16 @@ func (c *Cache) All() []satl.App {
 	return all
 }
 
-// lastPass returns the result of the last pass, nil before the first, and whether it is
+// lastPass returns the result of the last pass, empty before the first, and whether it is
 // still valid.
 func (c *Cache) lastPass() (found *verdicts, ok bool) {
 	found = c.now.Load()
-	return found, found != nil && time.Since(found.at) <= maxAge
+	return found, time.Since(found.at) <= maxAge
 }
 
 // age returns the time since a pass started, or 0.
 func age(v *verdicts) time.Duration {
-	if v == nil {
+	if v.at.IsZero() {
 		return 0
 	}
 	return time.Since(v.at)
