@@ -9,8 +9,6 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/containerd/errdefs"
-
 	"satld/api/satl"
 	"satld/dashboard/internal/timeline"
 )
@@ -69,11 +67,7 @@ func (d *dashboard) availability(ctx context.Context, window timeline.Window, se
 		a.Choices = append(a.Choices, choice{w.Title, pageURL(service, w), w == window})
 	}
 	var all satl.Availability
-	switch err := d.get(ctx, "/satl/v1/availability?"+pastQuery(window, service), &all); {
-	case errdefs.IsNotFound(err):
-		a.Warnings = []string{"this release of satld does not tell when services were up"}
-		return a
-	case err != nil:
+	if err := d.get(ctx, "/satl/v1/availability?"+pastQuery(window, service), &all); err != nil {
 		a.Warnings = []string{err.Error()}
 		return a
 	}

@@ -39,7 +39,7 @@ func TestAvailability(t *testing.T) {
 	d.answers["/satl/v1/availability"] = errors.New("busy")
 	reads(t, d.page(t, "/", "", http.StatusOK), "Incomplete busy", "web healthy 2/2")
 	delete(d.answers, "/satl/v1/availability")
-	reads(t, d.page(t, "/", "", http.StatusOK), "does not tell when services were up", "web healthy 2/2")
+	reads(t, d.page(t, "/", "", http.StatusOK), "Incomplete page not found", "web healthy 2/2")
 }
 
 func TestOnlyIdleServices(t *testing.T) {
