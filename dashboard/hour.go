@@ -41,16 +41,12 @@ func hourOf(h satl.History, now time.Time) hour {
 	if out.Steps == 0 {
 		return out
 	}
+	latency, cpu, memory := make(series), make(series), make(series)
 	for x, p := range h.Points {
 		if all := p.Passed + p.Failed; all > 0 {
 			out.Passed, out.Failed = out.Passed+p.Passed, out.Failed+p.Failed
 			title := fmt.Sprintf("%s ago: %d passed, %d failed", moment{p.At, now}.Age(), p.Passed, p.Failed)
 			out.Bars = append(out.Bars, bar{x, barHeight(p.Passed, all), barHeight(p.Failed, all), title})
-		}
-	}
-	latency, cpu, memory := make(series), make(series), make(series)
-	for x, p := range h.Points {
-		if p.Passed+p.Failed > 0 {
 			latency[x] = float64(p.Latency)
 		}
 		if p.Usage != nil {
