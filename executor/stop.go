@@ -47,11 +47,7 @@ func recordStop(r *Record, s stop.State) {
 		r.Enter(record.PhaseAborting, r.Failure())
 	}
 	r.StopSignal, r.StopGrace = int(s.Signal), s.Grace
-	r.DrainBy, r.InUse, r.HandedOver, r.CommandAt, r.StopBy = s.DrainBy, s.InUse, s.HandedOver, s.CommandAt, s.StopBy
-}
-
-func stopProgress(r Record) stop.Progress {
-	return stop.Progress{DrainBy: r.DrainBy, InUse: r.InUse, HandedOver: r.HandedOver, CommandAt: r.CommandAt, StopBy: r.StopBy}
+	r.Progress = s.Progress
 }
 
 // remaining returns the time until by, which an earlier daemon may have recorded. It is at

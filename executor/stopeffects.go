@@ -27,7 +27,7 @@ const sampleTimeout = 5 * time.Second
 func (r *run) step(e stop.Event) {
 	rec, before := r.c.record(), r.stop
 	if before.Stage == stop.Running {
-		before.Target, before.Progress = r.stopTarget(rec), stopProgress(rec)
+		before.Target, before.Progress = r.stopTarget(rec), rec.Progress
 	}
 	s, a := stop.Step(before, e, time.Now())
 	r.stop = s

@@ -14,6 +14,7 @@ import (
 	"github.com/docker/docker/api/types/mount"
 
 	"satld/executor/internal/mounts"
+	"satld/executor/internal/stop"
 	"satld/healthcheck"
 	"satld/healthcheck/taskhealth"
 	"satld/internal/host/program"
@@ -144,11 +145,7 @@ type Record struct {
 	// These describe a stop in progress, so that the next daemon can finish it.
 	StopSignal int           // 0: the container's own
 	StopGrace  time.Duration // time between signal and SIGKILL; negative: never killed
-	DrainBy    time.Time     // when the fixed part of the drain ends; zero: not begun, or no drain
-	InUse      bool          `json:",omitempty"` // the drain has found clients
-	HandedOver bool          `json:",omitempty"` // new connections to its addresses go to other tasks
-	CommandAt  time.Time     `json:",omitzero"`  // when the stop command, and with it the grace period, began
-	StopBy     time.Time     // when the grace period ends; zero: no signal sent yet, or never killed
+	stop.Progress
 
 	// These are not saved.
 	Pinned        bool   `json:"-"` // see condition.Condition
@@ -181,9 +178,9 @@ func (r Record) EarlierRun() string {
 // EndRun resets the fields that belong to one run.
 func (r *Record) EndRun() {
 	r.Phase, r.Reason, r.Killed, r.Error = PhaseStarting, "", false, ""
-	r.StopSignal, r.StopGrace, r.DrainBy, r.StopBy = 0, 0, time.Time{}, time.Time{}
-	r.InUse, r.HandedOver, r.Pinned, r.Signal, r.SignalAt = false, false, false, 0, time.Time{}
-	r.OOMKilled, r.NodeShort, r.SnapshotOf, r.CommandAt = false, false, nil, time.Time{}
+	r.StopSignal, r.StopGrace, r.Progress = 0, 0, stop.Progress{}
+	r.Pinned, r.Signal, r.SignalAt = false, 0, time.Time{}
+	r.OOMKilled, r.NodeShort, r.SnapshotOf = false, false, nil
 	r.Findings = taskhealth.Findings{FastestPass: r.FastestPass, Struggled: r.Struggled}
 	r.Outage, r.App = condition.Outage{}, condition.App{}
 	r.Redirect, r.OOMKills, r.FileLimit, r.Defect, r.Space, r.Unwritable, r.Starved = 0, 0, 0, nil, nil, nil, false

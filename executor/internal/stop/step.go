@@ -33,13 +33,13 @@ type Target struct {
 	CachedFor time.Duration
 }
 
-// Progress is what the next daemon needs to continue a stop.
+// Progress is what the next daemon needs to continue a stop. It is saved in the container's record.
 type Progress struct {
-	DrainBy    time.Time // when the fixed part of the drain ends
-	InUse      bool      // the drain has found clients
-	HandedOver bool
-	CommandAt  time.Time // when the stop command, and with it the grace period, began
-	StopBy     time.Time // when the grace period ends, once the signal is sent
+	DrainBy    time.Time // when the fixed part of the drain ends; zero: not begun, or no drain
+	InUse      bool      `json:",omitempty"` // the drain has found clients
+	HandedOver bool      `json:",omitempty"` // new connections to its addresses go to other tasks
+	CommandAt  time.Time `json:",omitzero"`  // when the stop command, and with it the grace period, began
+	StopBy     time.Time // when the grace period ends; zero: no signal sent yet, or never killed
 }
 
 // State is a stop. Before the first Order it has only its Target, and the Progress of an earlier daemon.
