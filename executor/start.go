@@ -167,13 +167,12 @@ func (s *supervisor) prepareNetworks(ctx context.Context, c *Container) (netns s
 	case rec.Host, rec.HostConfig.NetworkMode.IsContainer():
 	case s.jailFirst:
 		// The container's /etc/hosts needs the addresses before the jail is attached.
-		if _, err := s.networks.Lease(ctx, rec.RuntimeID(), rec.Places()); err != nil {
-			return "", fmt.Errorf("attach container %s to its networks: %w", rec.Name, err)
-		}
+		_, err = s.networks.Lease(ctx, rec.RuntimeID(), rec.Places())
 	default:
-		if netns, _, err = s.networks.Attach(ctx, rec.RuntimeID(), rec.Places()); err != nil {
-			return "", fmt.Errorf("attach container %s to its networks: %w", rec.Name, err)
-		}
+		netns, _, err = s.networks.Attach(ctx, rec.RuntimeID(), rec.Places())
+	}
+	if err != nil {
+		return "", fmt.Errorf("attach container %s to its networks: %w", rec.Name, err)
 	}
 	return netns, nil
 }
