@@ -349,11 +349,9 @@ func (p *planner) virtualOf(service string) redirect.Virtual {
 	for _, a := range addrs {
 		claims[a] = p.claims[a]
 	}
-	v := virtualView{
+	return virtualView{
 		backends: p.involved(map[string]bool{service: true}, addrs),
 		subnets:  p.subnets, claims: claims, services: p.services, removed: p.removed, watch: p.watch, diverted: p.diverted, outages: p.outages,
 		relays: p.relays,
 	}.plan()
-	v.Local, v.ServerPorts = nil, nil
-	return v
 }

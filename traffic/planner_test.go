@@ -210,7 +210,7 @@ func TestPlannerAgreesWithPlan(t *testing.T) {
 			s.step()
 			want := Plan(backends, s.subnets)
 			want.Pools = planPools(pickAll(s.standings()), s.subnets)
-			want.Virtual = virtualView{pickAll(s.standings()), s.subnets, s.addrs.claims, s.addrs.services, removed, s.cfg.WatchDraining, s.loop.planner.diverted, s.loop.planner.outages, nil}.plan()
+			want.Virtual = virtualView{pickAll(s.standings()), s.subnets, s.addrs.claims, s.addrs.services, removed, s.cfg.WatchDraining, s.loop.planner.diverted, s.loop.planner.outages, nil}.planWhole()
 			if !s.filter.rules.Equal(want) || !slices.Equal(s.addrs.taken, want.Virtual.Taken) {
 				t.Fatalf("got %+v\nand %v are taken, want %+v", s.filter.rules, s.addrs.taken, want)
 			}

@@ -133,14 +133,6 @@ func (v virtualView) plan() (out redirect.Virtual) {
 		slices.SortFunc(list, netip.Addr.Compare)
 	}
 	slices.SortFunc(out.Pools, redirect.VirtualPool.Compare)
-	out.ServerPorts = serverPorts(v.backends, out.Shared)
-	out.Local = localClients(out.Shared, v.subnets, func(yield func(*Backend) bool) {
-		for _, r := range v.backends {
-			if !r.Remote && !yield(&r.Backend) {
-				return
-			}
-		}
-	})
 	return out
 }
 

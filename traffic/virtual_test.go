@@ -124,9 +124,23 @@ func TestPlanLocalClients(t *testing.T) {
 			backends: pickAll([]Backend{task(4, service("db")), task(3, serving, remote), c.holder}),
 			subnets:  []redirect.Subnet{{Bridge: "br", Prefix: netip.PrefixFrom(addr(2), 24).Masked(), Tunnel: c.overlay}},
 			claims:   network.Claims{addr(2): {Owner: network.Owner{ServiceID: "s-web"}}}, services: map[string]network.Service{"s-web": {}},
-		}.plan().Local
+		}.planWhole().Local
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
 		}
 	}
+}
+
+// planWhole adds to the plan what the planner derives once for all services.
+func (v virtualView) planWhole() redirect.Virtual {
+	var local []*Backend
+	for _, r := range v.backends {
+		if !r.Remote {
+			local = append(local, &r.Backend)
+		}
+	}
+	out := v.plan()
+	out.ServerPorts = serverPorts(v.backends, out.Shared)
+	out.Local = localClients(out.Shared, v.subnets, slices.Values(local))
+	return out
 }
