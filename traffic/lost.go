@@ -44,9 +44,7 @@ func (l losses) update(changes map[string]change, now time.Time) (flows []redire
 		delete(l, id)
 		flows = append(flows, endedFlows(task.Backend)...)
 		for _, e := range task.Endpoints {
-			if addrs = append(addrs, e.Addr); e.Addr6.IsValid() {
-				addrs = append(addrs, e.Addr6)
-			}
+			addrs = e.appendAddrs(addrs)
 		}
 	}
 	for _, a := range addrs {
