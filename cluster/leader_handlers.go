@@ -109,7 +109,6 @@ func (h *leaderHandlers) leaveRaft(ctx context.Context, caller string, _ struct{
 		if node == nil {
 			return nil
 		}
-		node = node.Copy()
 		node.Spec.DesiredRole = api.NodeRoleWorker
 		return store.UpdateNode(tx, node)
 	})

@@ -154,7 +154,6 @@ func (l *leadership) raiseHeartbeat() error {
 			return nil
 		}
 		l.log.Warn("heartbeat period too short: raising it", "period", dispatch.MinHeartbeat)
-		c = c.Copy()
 		c.Spec.Dispatcher.HeartbeatPeriod = gogotypes.DurationProto(dispatch.MinHeartbeat)
 		return store.UpdateCluster(tx, c)
 	})

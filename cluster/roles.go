@@ -128,7 +128,6 @@ func (r *roleManager) setRole(id string, role api.NodeRole) error {
 		if node == nil || node.Spec.DesiredRole != role {
 			return nil // changed since the plan: the next pass decides
 		}
-		node = node.Copy()
 		node.Role = role
 		return store.UpdateNode(tx, node)
 	})

@@ -101,7 +101,6 @@ func (c *control) demote(r *api.UpdateNodeRequest) (*api.UpdateNodeResponse, err
 		if node == nil {
 			return status.Errorf(codes.NotFound, "node %s not found", r.NodeID)
 		}
-		node = node.Copy()
 		node.Meta.Version = *r.NodeVersion
 		node.Spec = *r.Spec.Copy()
 		return store.UpdateNode(tx, node)

@@ -186,7 +186,7 @@ func MarkRead(s *store.MemoryStore, mark uint64) error {
 		if err != nil || len(clusters) == 0 {
 			return err
 		}
-		c := clusters[0].Copy()
+		c := clusters[0]
 		k := managersKey(c)
 		if k == nil || ReadMark(k.Key) != mark || k.LamportTime == mark {
 			return nil // it has another key by now, or knows already
