@@ -163,13 +163,9 @@ func (c *catalog) hold(refs ...string) ([]namedImage, error) {
 	return images, nil
 }
 
-// update replaces the index with f's result, on disk and then in memory. The
-// caller holds edit.
-func (c *catalog) update(f func(index) (index, error)) error {
-	next, err := f(c.index) // safe, because the caller holds edit
-	if err != nil {
-		return err
-	}
+// update replaces the index, on disk and then in memory. The caller holds edit,
+// and so can read c.index without mu.
+func (c *catalog) update(next index) error {
 	data, err := next.encode()
 	if err != nil {
 		return err
@@ -198,11 +194,10 @@ func (c *catalog) update(f func(index) (index, error)) error {
 // because a snapshot holds it or another program is faster, only the index in memory changes. Open drops
 // the images whose configs are gone. The caller holds edit, and later calls catchUp.
 func (c *catalog) shrink(next index) error {
-	replace := func(index) (index, error) { return next, nil }
-	err := c.update(replace)
+	err := c.update(next)
 	if diskspace.IsFull(err) {
 		c.reserve.drop()
-		err = c.update(replace)
+		err = c.update(next)
 	}
 	if !diskspace.IsFull(err) {
 		return err
@@ -218,7 +213,7 @@ func (c *catalog) catchUp() {
 	c.edit.Lock()
 	defer c.edit.Unlock()
 	if c.unsaved {
-		if err := c.update(func(x index) (index, error) { return x, nil }); err != nil {
+		if err := c.update(c.index); err != nil {
 			c.log.Warn("cannot write the image index; removed tags may return after a restart", "err", err)
 		}
 	}
@@ -233,14 +228,12 @@ func (c *catalog) tag(ref, target string) error {
 	}
 	c.edit.Lock()
 	defer c.edit.Unlock()
-	return c.update(func(x index) (index, error) {
-		id, _, err := x.find(ref)
-		if err != nil {
-			return x, err
-		}
-		tags := []string{name.String()}
-		return x.add(id, tags, nil).stamp(tags, time.Now()).withSupplied(tags, false), nil
-	})
+	id, _, err := c.index.find(ref)
+	if err != nil {
+		return err
+	}
+	tags := []string{name.String()}
+	return c.update(c.index.add(id, tags, nil).stamp(tags, time.Now()).withSupplied(tags, false))
 }
 
 // add adds the images and their names, all or none. The caller holds their
@@ -256,13 +249,12 @@ func (c *catalog) add(images []namedImage) error {
 	defer c.edit.Unlock()
 	err := c.addConfigs(images)
 	if err == nil {
-		err = c.update(func(x index) (index, error) {
-			for _, img := range images {
-				x = x.add(img.id, img.tags, img.digests).withParent(img.id, img.parent).stamp(img.tags, time.Now())
-				x = x.withSupplied(img.tags, true)
-			}
-			return x, nil
-		})
+		x := c.index
+		for _, img := range images {
+			x = x.add(img.id, img.tags, img.digests).withParent(img.id, img.parent).stamp(img.tags, time.Now())
+			x = x.withSupplied(img.tags, true)
+		}
+		err = c.update(x)
 	}
 	if err != nil {
 		for _, img := range images {
@@ -374,7 +366,7 @@ func (c *catalog) restoreIndex() (err error) {
 		c.log.Error("image index is damaged and was rebuilt; the last change of names may be lost",
 			"images", len(before.Images), "names", len(before.Tags), "damaged_file", aside, "err", damage)
 	}
-	return c.update(func(index) (index, error) { return before, nil })
+	return c.update(before)
 }
 
 func readIndex(path string) (index, error) {

@@ -36,10 +36,9 @@ func TestUserTagged(t *testing.T) {
 	check("second tag", s.Tag(id, repo+":before-upgrade"), true)
 	_, _, err = s.Remove(t.Context(), repo+":before-upgrade", false)
 	check("its removal", err, false)
-	check("an earlier release", s.images.update(func(x index) (index, error) {
-		x.Supplied = nil
-		return x, nil
-	}), true)
+	earlier := s.images.index
+	earlier.Supplied = nil
+	check("an earlier release", s.images.update(earlier), true)
 }
 
 func TestRemoveKeepsOtherDigests(t *testing.T) {

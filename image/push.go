@@ -87,15 +87,14 @@ func (s *Store) Push(ctx context.Context, ref string, auth credentials.Registry,
 func (c *catalog) notePush(id, tag, digest string) error {
 	c.edit.Lock()
 	defer c.edit.Unlock()
-	return c.update(func(x index) (index, error) {
-		if !x.Images[id] {
-			return x, nil
-		}
-		if x.Tags[tag] == id {
-			x = x.withSupplied([]string{tag}, true)
-		}
-		return x.add(id, nil, []string{digest}), nil
-	})
+	x := c.index
+	if !x.Images[id] {
+		return c.update(x)
+	}
+	if x.Tags[tag] == id {
+		x = x.withSupplied([]string{tag}, true)
+	}
+	return c.update(x.add(id, nil, []string{digest}))
 }
 
 // putManifest uploads an image's manifest and returns its description.
