@@ -67,23 +67,6 @@ func applyChange(c *v1.Config, node *parser.Node, lex *shell.Lex) error {
 		c.Entrypoint, err = commandLine(command.ShellDependantCmdLine)
 	case *instructions.VolumeCommand:
 		return addVolumes(c, command.Volumes)
-	case instructions.Command:
-		return ApplyInstruction(c, command, expand)
-	default:
-		return notAChange(node.Value)
-	}
-	return err
-}
-
-func notAChange(name string) error {
-	return fmt.Errorf("%s is not a valid change command", strings.ToUpper(name))
-}
-
-// ApplyInstruction applies an instruction that means the same in a build and in a change
-// to an image. Its variables must be replaced already, except in ports, for which it calls
-// expand.
-func ApplyInstruction(c *v1.Config, command instructions.Command, expand instructions.SingleWordExpander) (err error) {
-	switch command := command.(type) {
 	case *instructions.EnvCommand:
 		for _, v := range command.Env {
 			c.Env = setEnv(c.Env, v.Key, v.Value)
@@ -115,7 +98,7 @@ func ApplyInstruction(c *v1.Config, command instructions.Command, expand instruc
 		}
 		c.WorkingDir = path.Join("/", c.WorkingDir, command.Path)
 	default:
-		return notAChange(command.Name())
+		return fmt.Errorf("%s is not a valid change command", strings.ToUpper(node.Value))
 	}
 	return err
 }
