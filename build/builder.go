@@ -7,34 +7,19 @@ import (
 	"log/slog"
 	"net"
 	"sync"
-	"time"
 
 	"github.com/containerd/errdefs"
-	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"satld/build/steps"
 	"satld/image"
 	"satld/internal/host/registries"
-	"satld/internal/model/credentials"
 	"satld/internal/model/events"
 	"satld/jail"
 )
 
-// Images is the image store.
-type Images interface {
-	BuildRoots() *image.BuildRoots
-	Get(ref string) (image.Image, error)
-	RawConfig(ref string) ([]byte, error)
-	Pull(ctx context.Context, ref, platform string, auth credentials.Registry, progress image.Progress) (image.Image, error)
-	AddBuilt(config []byte, names []string) (image.Image, error)
-	ClampTimes(ctx context.Context, diffID string, latest time.Time) (clamped string, release func(), err error)
-	// Digest looks an image up without pulling it.
-	Digest(ctx context.Context, ref string, auth credentials.Registry) (v1.Descriptor, []v1.Platform, error)
-}
-
 // Config has what a Builder needs. All fields are required.
 type Config struct {
-	Images   Images
+	Images   *image.Store
 	Runtime  jail.Runtime
 	Networks steps.Networks
 	Events   *events.Log

@@ -30,6 +30,7 @@ import (
 
 	"satld/build/layers"
 	"satld/build/steps"
+	"satld/image"
 	"satld/internal/model/events"
 	"satld/jail"
 )
@@ -38,12 +39,12 @@ import (
 // and containers.
 type worker struct {
 	*base.Worker
-	images Images
+	images *image.Store
 	steps  *steps.Executor
 	events *events.Log
 }
 
-func newWorker(kit *base.Worker, images Images, steps *steps.Executor, events *events.Log) (*worker, error) {
+func newWorker(kit *base.Worker, images *image.Store, steps *steps.Executor, events *events.Log) (*worker, error) {
 	w := &worker{kit, images, steps, events}
 	kit.SourceManager.Register(&baseSource{kit.ImageSource, w})
 	contexts, err := local.NewSource(local.Opt{CacheAccessor: kit.CacheMgr})
