@@ -31,8 +31,7 @@ func AddCommands(root *cobra.Command, docker *command.DockerCli) {
 	// The order matters: each of these wraps RunE, so the last one runs first.
 	converge.AddWaitTimeout(root, docker)
 	addRollbackTarget(root, docker)
-	leaveOrderUnset(root, docker)
-	markChosen(root, docker)
+	passChosen(root, docker)
 	pinServiceImages(root, docker)
 	labelflag.AddServiceFlags(root, docker)
 }
