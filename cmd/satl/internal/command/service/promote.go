@@ -4,8 +4,6 @@ package service
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net/http"
 
 	"github.com/docker/cli/cli"
@@ -15,6 +13,7 @@ import (
 
 	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/converge"
+	"satld/cmd/satl/internal/output"
 )
 
 // newPromote returns `satl service promote`. converge.AddWaitTimeout makes it wait.
@@ -28,11 +27,7 @@ Each canary replaces the old task of its slot, and the other tasks are updated a
 To remove the canaries instead, use 'satl service rollback'.`,
 		Args: cli.RequiresMinArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var errs []error
-			for _, name := range args {
-				errs = append(errs, promote(cmd.Context(), docker, name))
-			}
-			return errors.Join(errs...)
+			return output.ForEachName(docker.Out(), args, func(name string) error { return promote(cmd.Context(), docker, name) })
 		},
 	}
 	cmd.Flags().BoolP("detach", "d", false, "Exit immediately instead of waiting for the service to converge")
@@ -51,6 +46,5 @@ func promote(ctx context.Context, docker command.Cli, name string) error {
 	if waiting, ok := docker.Client().(*converge.NotingClient); ok {
 		waiting.NoteUpdate(service.ID, service.Spec.Name)
 	}
-	fmt.Fprintln(docker.Out(), name)
 	return nil
 }
