@@ -32,8 +32,8 @@ func checkSupported(cmd *cobra.Command, docker command.Cli) error {
 			v, ok := f.Annotations[kind]
 			return strings.Join(v, ""), ok
 		}))
-		if why := unsupportedFlag(f.Name); why != "" && runsContainer(cmd) {
-			errs = append(errs, cli.StatusError{StatusCode: 125, Status: fmt.Sprintf("satl: %s does not support --%s: %s", cmd.CommandPath(), f.Name, why)})
+		if f.Name == socketFlag && runsContainer(cmd) {
+			errs = append(errs, cli.StatusError{StatusCode: 125, Status: fmt.Sprintf("satl: %s does not support --%s: it would mount docker's socket", cmd.CommandPath(), f.Name)})
 		}
 	})
 	return errors.Join(errs...)
@@ -53,24 +53,14 @@ func checkRequirements(docker command.Cli, what string, annotation func(kind str
 	return nil
 }
 
-// unsupportedFlag returns why run and create do not support a flag, or "".
-func unsupportedFlag(flag string) string {
-	if flag == "use-api-socket" {
-		return "it would mount docker's socket"
-	}
-	return ""
-}
+// socketFlag is the flag of run and create that satl does not support.
+const socketFlag = "use-api-socket"
 
-// hideUnsupported removes unsupported flags from the help.
+// hideUnsupported removes socketFlag from the help.
 func hideUnsupported(c *cobra.Command) {
-	if !runsContainer(c) {
-		return
+	if f := c.Flags().Lookup(socketFlag); f != nil && runsContainer(c) {
+		f.Hidden = true
 	}
-	c.Flags().VisitAll(func(f *pflag.Flag) {
-		if unsupportedFlag(f.Name) != "" {
-			f.Hidden = true
-		}
-	})
 }
 
 // runsContainer reports whether c is run, create, container run or container create.
