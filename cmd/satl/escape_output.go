@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"io"
 
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/cli/cli/command/formatter"
@@ -32,7 +31,9 @@ func escapeOutput(root *cobra.Command, docker *command.DockerCli) {
 			})
 		}
 	}
-	stream := func(d *command.DockerCli) error { return d.Apply(command.WithOutputStream(escapingWriter{d.Out()})) }
+	stream := func(d *command.DockerCli) error {
+		return d.Apply(command.WithOutputStream(output.Editor{To: d.Out(), Edit: escape.Text}))
+	}
 	fields := func(d *command.DockerCli) error { return d.Apply(command.WithAPIClient(escapingClient{d.Client()})) }
 	wrap(output.IsPretty, stream, "service inspect", "node inspect", "secret inspect")
 	wrap(output.IsPretty, fields, "config inspect")
@@ -41,16 +42,6 @@ func escapeOutput(root *cobra.Command, docker *command.DockerCli) {
 
 func isDefaultFormat(cmd *cobra.Command) bool {
 	return output.FormatOf(cmd) == "" || output.FormatOf(cmd) == formatter.TableFormatKey
-}
-
-// escapingWriter escapes each write, which must not end inside a character.
-type escapingWriter struct{ to io.Writer }
-
-func (w escapingWriter) Write(p []byte) (int, error) {
-	if _, err := io.WriteString(w.to, escape.Text(string(p))); err != nil {
-		return 0, err
-	}
-	return len(p), nil
 }
 
 // escapingClient escapes fields of responses: before a table is aligned, and without the data of a config.

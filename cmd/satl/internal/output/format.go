@@ -163,3 +163,16 @@ func Plural(n int, thing string) string {
 	}
 	return fmt.Sprintf("%d %ss", n, thing)
 }
+
+// Editor changes the text of each write before it passes it on. A write must not end inside what Edit looks for.
+type Editor struct {
+	To   io.Writer
+	Edit func(string) string
+}
+
+func (e Editor) Write(p []byte) (int, error) {
+	if _, err := io.WriteString(e.To, e.Edit(string(p))); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}

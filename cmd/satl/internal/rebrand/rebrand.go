@@ -4,7 +4,6 @@
 package rebrand
 
 import (
-	"io"
 	"regexp"
 	"runtime"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"satld/cmd/satl/internal/cmdtree"
 	"satld/cmd/satl/internal/connection"
+	"satld/cmd/satl/internal/output"
 )
 
 var (
@@ -80,19 +80,9 @@ var hintCommands = []string{"swarm init", "swarm join-token"}
 func Hints(root *cobra.Command, docker *command.DockerCli) {
 	for _, path := range hintCommands {
 		cmdtree.RunBefore(cmdtree.Find(root, path), func(*cobra.Command, []string) error {
-			return docker.Apply(command.WithOutputStream(rebrandWriter{docker.Out()}))
+			return docker.Apply(command.WithOutputStream(output.Editor{To: docker.Out(), Edit: rebrandCommandLines}))
 		})
 	}
-}
-
-// rebrandWriter replaces docker with satl in the command lines that it writes.
-type rebrandWriter struct{ io.Writer }
-
-func (w rebrandWriter) Write(p []byte) (int, error) {
-	if _, err := w.Writer.Write(commandLine.ReplaceAll(p, []byte("${1}satl $2"))); err != nil {
-		return 0, err
-	}
-	return len(p), nil
 }
 
 // Error replaces docker with satl and satld in an error of docker's commands.
