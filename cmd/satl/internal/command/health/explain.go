@@ -50,9 +50,9 @@ options, image and command of 'satl service create' instead; nothing is created.
 	inner := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var e satl.Explanation
-		if existing := existingService(cmd, args); existing != "" {
+		if NamesService(cmd, args) {
 			var s satl.Service
-			err := apiclient.Call(cmd.Context(), docker, http.MethodGet, apiclient.ObjectPath("services", existing, ""), nil, &s)
+			err := apiclient.Call(cmd.Context(), docker, http.MethodGet, apiclient.ObjectPath("services", args[0], ""), nil, &s)
 			if errdefs.IsNotFound(err) {
 				return fmt.Errorf("%w\nTo try out a healthcheck, pass options and an image, as for 'satl service create'.", err) //nolint:staticcheck // shown to the user
 			}
@@ -78,18 +78,12 @@ options, image and command of 'satl service create' instead; nothing is created.
 	return cmd
 }
 
-// NamesService reports whether the arguments of `health explain` name a service, and not an image.
-func NamesService(cmd *cobra.Command, args []string) bool { return existingService(cmd, args) != "" }
-
-// existingService returns the name of the service in the command line, or "" if the
-// command line describes a new service, with flags or with a command after the image.
-func existingService(cmd *cobra.Command, args []string) string {
+// NamesService reports whether the arguments of `health explain` name a service. Otherwise they describe
+// a new one, with flags or with a command after the image.
+func NamesService(cmd *cobra.Command, args []string) bool {
 	flags := false
 	cmd.Flags().Visit(func(f *pflag.Flag) { flags = flags || f.Name != "format" })
-	if flags || len(args) != 1 {
-		return ""
-	}
-	return args[0]
+	return !flags && len(args) == 1 && args[0] != ""
 }
 
 // printExplanation prints settings, time bounds and the table of other settings to
