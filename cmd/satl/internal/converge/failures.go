@@ -153,6 +153,6 @@ func (f *Failures) concerns(ctx context.Context, d satl.Diagnosis, p *satl.Probl
 	if err == nil && task.CreatedAt.After(began) && !forward {
 		return true
 	}
-	current, err := tasksOf(ctx, f.docker.Client(), d.ID, true)
+	current, err := TasksOf(ctx, f.docker.Client(), d.ID, true)
 	return err == nil && slices.ContainsFunc(current, func(t swarm.Task) bool { return t.ID == p.TaskID })
 }

@@ -24,11 +24,11 @@ func Status(ctx context.Context, docker command.Cli, services []string) (satl.St
 
 // Judge reads the tasks of a service, and renews its outcome.
 func Judge(ctx context.Context, docker client.APIClient, s *progress.Service) error {
-	return s.Judge(func(upToDate bool) ([]swarm.Task, error) { return tasksOf(ctx, docker, s.Seen.Service.ID, upToDate) })
+	return s.Judge(func(upToDate bool) ([]swarm.Task, error) { return TasksOf(ctx, docker, s.Seen.Service.ID, upToDate) })
 }
 
-// tasksOf returns all tasks of a service, or those that have its current spec.
-func tasksOf(ctx context.Context, docker client.APIClient, serviceID string, upToDate bool) ([]swarm.Task, error) {
+// TasksOf returns all tasks of a service, or those that have its current spec.
+func TasksOf(ctx context.Context, docker client.APIClient, serviceID string, upToDate bool) ([]swarm.Task, error) {
 	which := filters.NewArgs(filters.Arg("service", serviceID))
 	if upToDate {
 		which.Add(progress.UpToDateFilter, progress.UpToDateValue)

@@ -9,10 +9,10 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/cmd/satl/internal/converge"
 	"satld/internal/model/depends"
 	"satld/internal/model/progress"
 	"satld/internal/util/loop"
@@ -64,10 +64,6 @@ func (p Project) look(ctx context.Context, d depends.Dependency, s *progress.Ser
 		s.Seen.Diagnosis = &status.Services[0]
 	}
 	return s.Judge(func(upToDate bool) ([]swarm.Task, error) {
-		which := filters.NewArgs(filters.Arg("service", service.ID))
-		if upToDate && !anyVersion {
-			which.Add(progress.UpToDateFilter, progress.UpToDateValue)
-		}
-		return p.Daemon.TaskList(ctx, swarm.TaskListOptions{Filters: which})
+		return converge.TasksOf(ctx, p.Daemon, service.ID, upToDate && !anyVersion)
 	})
 }

@@ -186,7 +186,7 @@ func withoutOneTime(ctx context.Context, docker command.Cli, services []swarm.Se
 	for _, s := range services {
 		once := s.JobStatus != nil && s.Spec.Labels[crontab.Label] == ""
 		if s.JobStatus == nil && progress.RestartCondition(s) != swarm.RestartPolicyConditionAny {
-			all, err := docker.Client().TaskList(ctx, swarm.TaskListOptions{Filters: filters.NewArgs(filters.Arg("service", s.ID))})
+			all, err := converge.TasksOf(ctx, docker.Client(), s.ID, false)
 			if err != nil {
 				return nil, err
 			}
