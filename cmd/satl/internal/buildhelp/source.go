@@ -150,11 +150,7 @@ func (b Build) excluded(name string) (file string, line int, pattern string) {
 func (b Build) nearMiss(name string) (found string) {
 	for part := range strings.SplitSeq(name, "/") {
 		if !exists(filepath.Join(b.Context, found, part)) {
-			entries, _ := os.ReadDir(filepath.Join(b.Context, found))
-			var names []string
-			for _, e := range entries {
-				names = append(names, e.Name())
-			}
+			names := typo.NamesIn(filepath.Join(b.Context, found))
 			if part = typo.Nearest(part, names); part == "" {
 				return ""
 			}

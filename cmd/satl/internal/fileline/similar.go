@@ -3,29 +3,20 @@
 package fileline
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/cli"
 
+	"satld/cmd/satl/internal/typo"
 	"satld/internal/model/remedy"
 )
-
-// namesIn returns the entries of a directory. They only serve a hint, so one that cannot be read has none.
-func namesIn(dir string) (names []string) {
-	entries, _ := os.ReadDir(dir)
-	for _, e := range entries {
-		names = append(names, e.Name())
-	}
-	return names
-}
 
 // createFile returns the next step for a file that is missing.
 func createFile(path string) string {
 	const step = "Create the file, or correct its path, which starts at the Compose file."
-	name, others := filepath.Base(path), namesIn(filepath.Dir(path))
+	name, others := filepath.Base(path), typo.NamesIn(filepath.Dir(path))
 	for _, end := range []string{".example", ".sample", ".template", ".dist"} {
 		if slices.Contains(others, name+end) {
 			return "Copy " + name + end + " to " + name + ", and fill in its values."
@@ -40,8 +31,8 @@ const maxNearby = 5
 // FindComposeFile returns the next step for a directory that has no Compose file.
 func FindComposeFile(dir string) string {
 	var misnamed, below []string
-	for _, name := range namesIn(dir) {
-		inside, lower := namesIn(filepath.Join(dir, name)), strings.ToLower(name)
+	for _, name := range typo.NamesIn(dir) {
+		inside, lower := typo.NamesIn(filepath.Join(dir, name)), strings.ToLower(name)
 		if i := slices.IndexFunc(cli.DefaultFileNames, func(n string) bool { return slices.Contains(inside, n) }); i >= 0 {
 			below = append(below, filepath.Join(name, cli.DefaultFileNames[i]))
 		} else if inside == nil && (strings.Contains(lower, "compose.y") || strings.Contains(lower, "-compose") || isYAMLOfCompose(lower)) {

@@ -6,6 +6,7 @@ package typo
 import (
 	"context"
 	"fmt"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -37,6 +38,15 @@ func distance(a, b string) int {
 		return 1 // two letters are swapped
 	}
 	return d
+}
+
+// NamesIn returns the entries of a directory. They only serve a hint, so one that cannot be read has none.
+func NamesIn(dir string) (names []string) {
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		names = append(names, e.Name())
+	}
+	return names
 }
 
 // Images lists the images of the daemon's node.
