@@ -15,42 +15,33 @@ import (
 	"satld/internal/util/escape"
 )
 
-// gapWarnings warns if an update replaces the only task of a service, and stops it first.
+// gapWarnings names the setting that avoids the gap, if an update stops the only task of a service first on a
+// guess: that it has no clients, or that its unnamed volumes have data.
 func (c *Change) gapWarnings() []string {
-	warning := c.guessedGapWarning()
-	if warning == "" {
+	next := c.Next
+	if !policy.Of(next.Annotations.Labels).Derived.Has(policy.UpdateOrder) {
+		return nil
+	}
+	seen := c.seenBefore()
+	d := c.traitsOf(next, seen)
+	if !d.Single || d.Lifetime.IsJob() || seen.NoListener || c.runningTasks() != 1 {
+		return nil
+	}
+	var why string
+	switch hold, held := d.Held(traits.WritesUnnamed); {
+	case d.NoClients == traits.NoDependent:
+		why = "It publishes no port, and no service depends on it, so it may be a worker that must not run twice. " +
+			"If two copies may run at once, set start-first" + howFor(next, startFirst)
+	case held && len(seen.Unnamed) > 0:
+		why = escape.Line("It may keep data in " + hold.Name + ". " + noDataAdvice(c.identified()))
+	default:
 		return nil
 	}
 	if preview, err := c.Preview(); err != nil || !preview.Restarts { // the write reports the error
 		return nil
 	}
-	return []string{warning}
-}
-
-// guessedGapWarning names the setting that avoids the gap, if satld stops the only task of a service first on a
-// guess: that it has no clients, or that its unnamed volumes have data. Otherwise it returns "".
-func (c *Change) guessedGapWarning() string {
-	next := c.Next
-	if !policy.Of(next.Annotations.Labels).Derived.Has(policy.UpdateOrder) {
-		return ""
-	}
-	seen := c.seenBefore()
-	d := c.traitsOf(next, seen)
-	if !d.Single || d.Lifetime.IsJob() || seen.NoListener || c.runningTasks() != 1 {
-		return ""
-	}
-	if d.NoClients == traits.NoDependent {
-		return gapText(next) + ". It publishes no port, and no service depends on it, so it may be a worker that must not run twice. " +
-			"If two copies may run at once, set start-first" + howFor(next, startFirst)
-	}
-	if hold, held := d.Held(traits.WritesUnnamed); held && len(seen.Unnamed) > 0 {
-		return escape.Line(gapText(next) + ". It may keep data in " + hold.Name + ". " + noDataAdvice(c.identified()))
-	}
-	return ""
-}
-
-func gapText(spec *api.ServiceSpec) string {
-	return fmt.Sprintf("WARNING: service %s has one task, which this update stops first, so any request to it fails until the new one serves", spec.Annotations.Name)
+	return []string{fmt.Sprintf("WARNING: service %s has one task, which this update stops first, so any request to it fails until the new one serves. %s",
+		next.Annotations.Name, why)}
 }
 
 func howFor(spec *api.ServiceSpec, change remedy.Change) string {
