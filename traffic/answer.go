@@ -53,9 +53,14 @@ func (q query) isAsker(to target) bool {
 // among its peers first.
 func (q query) isStartingPeer(to target) bool { return q.fromService(to.record) && to.yetToListen() }
 
-// yetToListen reports whether a new task is only left out until it listens.
+// isJoiningPeer reports whether such a task has no predecessor to stand for it. Members may count each other before they listen.
+func (q query) isJoiningPeer(to target) bool {
+	return q.isStartingPeer(to) && to.choice.Closed.Extent == condition.NoServer
+}
+
+// yetToListen reports whether a task is only left out until it listens.
 func (to target) yetToListen() bool {
-	return to.choice.Reason == condition.ReasonPortClosed && to.choice.Closed.Extent == condition.AllPools && !to.at.Nameless
+	return to.choice.Reason == condition.ReasonPortClosed && to.choice.Closed.Has(to.at.pool()) && !to.at.Nameless
 }
 
 func (to target) alive() bool { return to.choice.Alive() }

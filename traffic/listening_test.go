@@ -38,3 +38,20 @@ func TestNamesOfATaskThatHasYetToListen(t *testing.T) {
 		}
 	}
 }
+
+func TestMembersFindEachOtherBeforeTheyListen(t *testing.T) {
+	const listens, second, third, client = 2, 3, 4, 5
+	slot := func(n uint64) func(*Backend) { return func(b *Backend) { b.Slot = n } }
+	closed := func(b *Backend) {
+		*b = b.With(condition.Standing{Closed: condition.Closed{Extent: condition.NoServer}})
+	}
+	tab := table(t, task(listens, slot(1), serving), task(second, slot(2), closed), task(third, slot(3), closed), task(client, service("proxy"), serving))
+	const all = "[10.88.0.2 10.88.0.3 10.88.0.4] true"
+	for asker, want := range map[byte]string{client: "[10.88.0.2] true", listens: all, second: all} {
+		for _, name := range []string{"web", "tasks.web"} {
+			if got := fmt.Sprint(tab.Lookup(addr(asker), name)); got != want {
+				t.Errorf("task %d asks for %s, and gets %s", asker, name, got)
+			}
+		}
+	}
+}

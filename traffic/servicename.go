@@ -31,7 +31,7 @@ func (t *Table) serviceAddrs(m *matches) (addrs []netip.Addr) {
 		wantsUnready := !served || m.fromService(to.record)
 		kept := !served && to.hasPassed() && !to.Canary && t.serviceOf(to).KeepsName
 		findsItself := m.isAsker(to) && to.yetToListen()
-		listed := to.serves() || wantsUnready && to.listedUnready() || kept || findsItself
+		listed := to.serves() || wantsUnready && to.listedUnready() || kept || findsItself || m.isJoiningPeer(to)
 		if listed && stable[at] == nil {
 			addrs = to.at.appendAddrs(addrs)
 		}
@@ -127,7 +127,7 @@ func (q query) isOther(to target) bool {
 	if sameSlot && !q.asker.leaves() {
 		return false
 	}
-	return to.serves() || to.listedUnready()
+	return to.serves() || to.listedUnready() || q.isJoiningPeer(to)
 }
 
 // aliasIsHostname reports whether the name is the host name of a running task, and not its service's own

@@ -43,9 +43,13 @@ func (r Record) ClosedPools() (closed condition.Closed) {
 		closed.Extent = condition.AllPorts
 	}
 	noSignOfServer := unseen && len(r.Ports) == 0 && !r.Accepts
-	// Other tasks keep their service's name: a member may need it to join, and open its port only then.
-	if (closed.Extent == condition.AllPorts || noSignOfServer) && r.AwaitsProof() && r.Replaces != "" {
+	listensElsewhere := r.Closed != nil && len(r.Closed.Instead) > 0
+	switch {
+	case closed.Extent != condition.AllPorts && !noSignOfServer:
+	case r.AwaitsProof() && r.Replaces != "":
 		closed.Extent = condition.AllPools
+	case !r.Probing().GatesRunning && !listensElsewhere: // clients may need its other ports
+		closed.Extent = condition.NoServer
 	}
 	return closed
 }

@@ -32,6 +32,7 @@ func published(r *Record) { r.Ports = []redirect.Port{{Proto: "tcp", Published: 
 func TestClosedPools(t *testing.T) {
 	type changes = []func(*Record)
 	open := func(r *Record) { r.Sockets = taskhealth.SocketsCompared }
+	alone := func(r *Record) { r.Replaces = "" }
 	closed := func(r *Record) {
 		r.Closed = &condition.Ports{Closed: []condition.ClosedPort{{Proto: "tcp", Published: 8080, Target: 80}}}
 		open(r)
@@ -42,15 +43,18 @@ func TestClosedPools(t *testing.T) {
 	}{
 		"no probe and no port":    {closed: condition.AllPools},
 		"it has listened":         {changes: changes{func(r *Record) { r.Sockets = taskhealth.SocketsOpen }}},
-		"a proven worker":         {changes: changes{func(r *Record) { r.InRollout = false }}},
-		"without a predecessor":   {changes: changes{func(r *Record) { r.Replaces = "" }}},
+		"a proven worker":         {changes: changes{func(r *Record) { r.InRollout = false }}, closed: condition.NoServer},
+		"without a predecessor":   {changes: changes{alone}, closed: condition.NoServer},
+		"alone, and it listens":   {changes: changes{alone, func(r *Record) { r.Sockets = taskhealth.SocketsOpen }}},
+		"alone, with a probe":     {changes: changes{alone, published, probedAt("81")}, closed: condition.AllPorts},
+		"alone, at another port":  {changes: changes{alone, published, closed, func(r *Record) { r.Closed.Instead = []uint16{5432} }}, closed: condition.AllPorts},
 		"a probe":                 {changes: changes{probedAt("80"), func(r *Record) { r.Accepts = true }}},
 		"a probe of its port":     {changes: changes{published, probedAt("80")}},
 		"a port not seen yet":     {changes: changes{published, probedAt("81")}, closed: condition.AllPools},
 		"an open port":            {changes: changes{published, open}},
 		"a closed port":           {changes: changes{published, closed}, closed: condition.AllPools},
 		"sockets that are hidden": {changes: changes{published, func(r *Record) { r.Sockets = taskhealth.SocketsUnreadable }}},
-		"closed outside rollouts": {changes: changes{published, closed, func(r *Record) { r.InRollout = false }}, closed: condition.AllPorts},
+		"closed outside rollouts": {changes: changes{published, closed, func(r *Record) { r.InRollout = false }}, closed: condition.NoServer},
 		"without the preset":      {changes: changes{published, closed, func(r *Record) { r.Level = policy.Specification }}},
 	} {
 		if extent := successor(c.changes...).ClosedPools().Extent; extent != c.closed {

@@ -47,6 +47,7 @@ var quirks = map[string]func(*Candidate){
 	"successor":   func(c *Candidate) { c.Replaces = "old" },
 	"old":         func(c *Candidate) { c.ID = "old" },
 	"deaf":        func(c *Candidate) { c.Closed.Extent = AllPools },
+	"no-server":   func(c *Candidate) { c.Closed.Extent = NoServer },
 	"closed":      func(c *Candidate) { c.Closed.Extent = AllPorts },
 	"two-ports":   func(c *Candidate) { c.Member = pools{{NetworkID: "all"}, {Proto: "tcp"}, https} },
 	"no-https":    func(c *Candidate) { c.Closed.Listed[0].Number = https.Port.Port() },

@@ -50,7 +50,8 @@ type Extent int8
 const (
 	ListedPorts Extent = iota
 	AllPorts
-	AllPools // also its networks
+	AllPools // also its networks: it is a new task beside its predecessor
+	NoServer // the same for any other task that has no probe, and listens on no port. Release 0.7.0 reads it as AllPorts
 )
 
 // Port is a published TCP or UDP port.
@@ -76,7 +77,7 @@ func (p *Ports) Set() (c Closed) {
 // Has reports whether a pool is closed.
 func (c Closed) Has(p Pool) bool {
 	if p.NetworkID != "" {
-		return c.Extent == AllPools
+		return c.Extent == AllPools || c.Extent == NoServer
 	}
 	return c.HasPort(Port{UDP: p.Proto == "udp", Number: p.Port.Port()})
 }

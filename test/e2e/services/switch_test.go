@@ -64,14 +64,17 @@ func TestNameLeadsToAServerWithoutAProbeOnceItListens(t *testing.T) {
 	d.ExpectSatl(0, "", create+"web app:1 /app -delay 4s")
 	d.ExpectSatl(0, "", create+fmt.Sprintf("published -p %d:80 app:1 /app -delay 4s", d.Port(0)))
 	services := []string{"web", "published"}
-	for _, name := range services {
-		for _, id := range d.ContainersBySlot(name, 2) {
-			harness.Eventually(t, time.Minute, "the old task listens", func() bool {
-				_, _, err := d.Try("exec", id, "/app", "-probe", "http://localhost/")
-				return err == nil
-			})
+	awaitListeners := func(replicas int) {
+		for _, name := range services {
+			for _, id := range d.ContainersBySlot(name, replicas) {
+				harness.Eventually(t, time.Minute, "the task listens", func() bool {
+					_, _, err := d.Try("exec", id, "/app", "-probe", "http://localhost/")
+					return err == nil
+				})
+			}
 		}
 	}
+	awaitListeners(2)
 	d.Docker("run", "-d", "--name", "client", "--network", "back", "app:1", "sh", "-c",
 		"while sleep 0.2; do for name in web published; do echo $name $(/app -probe http://$name/); done; done")
 	harness.Eventually(t, time.Minute, "both answer", func() bool {
@@ -84,7 +87,9 @@ func TestNameLeadsToAServerWithoutAProbeOnceItListens(t *testing.T) {
 	}
 	for _, name := range services {
 		d.AwaitUpdate(2*time.Minute, name, "completed")
+		d.ExpectSatl(0, "", "service scale -d "+name+"=3")
 	}
+	awaitListeners(3)
 	answers := strings.Split(strings.TrimSpace(d.Docker("logs", "client")[before:]), "\n")
 	failed := slices.DeleteFunc(slices.Clone(answers), func(line string) bool { return strings.HasSuffix(line, "200 OK") })
 	if t.Logf("%d requests", len(answers)); len(failed) > 0 {
