@@ -41,7 +41,7 @@ func (spec Spec) dockerTimes(s Settings, l labelled) judge.DockerTimes {
 		d.Retries = 0
 	}
 	// With a start period, Docker also probes after 5 s. The other kinds of probes are not Docker's.
-	if spec.Guesses.Compose && d.StartPeriod == 0 && s.Kind == Exec && !s.fixedStart() {
+	if spec.Guesses.Compose && d.StartPeriod == 0 && s.Kind == Exec && !s.FixedStart() {
 		first := d.Interval
 		if spec.hasOwnInterval() {
 			first = s.Interval

@@ -229,14 +229,14 @@ func (s Settings) rules() judge.Rules {
 			First: s.First, FixedRate: s.FixedRate, StartByPeriod: s.StartByPeriod, StartLimit: s.StartLimit, Gate: s.Profile == Gate,
 			ReplaceAfter: s.ReplaceAfter, ReturnAfter: s.ReturnAfter, KeepsRunning: s.Action != Replace, KeepsTraffic: s.Action == None,
 			Readiness: s.Readiness, Connects: s.Kind.Connects(),
-			FixedStart: s.fixedStart(),
+			FixedStart: s.FixedStart(),
 		},
 		Derived: judge.Derived{Guesses: s.guesses, Docker: s.docker},
 	}
 }
 
-// fixedStart reports whether the user has chosen when a starting task is probed.
-func (s Settings) fixedStart() bool { return s.ownStartInterval || s.First != 0 || s.Profile != Docker }
+// FixedStart reports whether the user has chosen when a starting task is probed.
+func (s Settings) FixedStart() bool { return s.ownStartInterval || s.First != 0 || s.Profile != Docker }
 
 // firstDelay returns the wait from the start of the main process to the first probe.
 func (s Settings) firstDelay() time.Duration { return (&judge.Probe{Rules: s.rules()}).Delay() }

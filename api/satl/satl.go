@@ -111,6 +111,7 @@ type Bounds struct {
 	Replaced      time.Duration // until that task has been stopped, to be replaced; 0: never
 	ReplacedText  string
 	FirstPass     time.Duration // until a task that is ready immediately gets traffic
+	Early         bool          `json:",omitzero"` // a task that listens is probed before FirstPass
 	StartFailed   time.Duration // until a start that never passes has failed; 0: never
 	Drain         time.Duration // between withdrawal from traffic and a planned stop
 	DrainBound    time.Duration // the longest drain; above Drain if it lasts while clients use the task

@@ -1597,6 +1597,9 @@ components:
         DrainBound:
           $ref: '#/components/schemas/Duration'
           description: the longest drain; above Drain if it lasts while clients use the task
+        Early:
+          type: boolean
+          description: a task that listens is probed before FirstPass
         FirstPass:
           $ref: '#/components/schemas/Duration'
           description: until a task that is ready immediately gets traffic

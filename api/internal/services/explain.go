@@ -18,6 +18,7 @@ import (
 	"satld/api/satl"
 	"satld/executor"
 	"satld/healthcheck"
+	"satld/internal/model/policy"
 	"satld/internal/model/restart"
 	"satld/swarmspec"
 )
@@ -62,6 +63,7 @@ func (h *Handler) explain(spec *swarm.ServiceSpec, admitted admit.Result, servic
 	if bounds.FirstPass = probe.FirstProbe; probe.Ready != nil {
 		bounds.FirstPass = max(bounds.FirstPass, probe.Ready.FirstProbe)
 	}
+	bounds.Early = policy.Of(spec.Labels).Probe.Early && !probe.Settings.FixedStart() && (probe.Ready == nil || !probe.Ready.Settings.FixedStart())
 	var fixed bool
 	if bounds.DrainBound, fixed, err = healthcheck.Drain(spec.Labels); err != nil {
 		return e, err

@@ -143,7 +143,11 @@ func explainProbes(line lineFunc, e satl.Explanation) {
 		line("Worst case not ready", "%s", e.ReadinessBounds.OutOfPoolText)
 	}
 	if p.Action != "none" {
-		line("First traffic", "%v after the start, at the earliest", b.FirstPass)
+		if b.Early {
+			line("First traffic", "as soon as it listens and passes, or else %v after the start", b.FirstPass)
+		} else {
+			line("First traffic", "%v after the start, at the earliest", b.FirstPass)
+		}
 		line("Start that never passes", "%s", startLimit(b.StartFailed))
 		line("Sustained failure needed", "%v", b.Sustained)
 	}
