@@ -62,6 +62,13 @@ func (s *service) halfDeployed(tx store.ReadTx) string {
 	}
 	version := migration[schedule.Version]
 	reached := slices.ContainsFunc(s.specs, func(spec schedule.Service) bool { return spec[schedule.Version] >= version })
+	for t := range storepeek.EachTaskOf(tx, s.id) { // an update can be rolled back between two checks
+		spec, err := operator.Settings(t.ServiceAnnotations.Labels, 0)
+		if err != nil {
+			return err.Error()
+		}
+		reached = reached || spec[schedule.Version] >= version
+	}
 	if version <= s.w.versionsOf(s.name).removed {
 		return "" // an undo or a rollback has returned the migration to the version of a removed service
 	}
