@@ -60,7 +60,8 @@ func TestNameLeadsToAServerWithoutAProbeOnceItListens(t *testing.T) {
 	harness.Parallel(t)
 	d := harness.Loaded(t)
 	d.Docker("network", "create", "-d", "overlay", "--attachable", "back")
-	const create = "service create -d --no-resolve-image --network back --replicas 2 --name "
+	// Given the tasks' own addresses, the client would try the next one after a refusal.
+	const create = "service create -d --no-resolve-image --dns-vip --network back --replicas 2 --name "
 	d.ExpectSatl(0, "", create+"web app:1 /app -delay 4s")
 	d.ExpectSatl(0, "", create+fmt.Sprintf("published -p %d:80 app:1 /app -delay 4s", d.Port(0)))
 	services := []string{"web", "published"}
