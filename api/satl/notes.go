@@ -2,12 +2,18 @@
 
 package satl
 
+import "satld/internal/model/remedy"
+
 // Note is a remark about a service that does not change its state.
 type Note struct {
 	Kind   NoteKind
-	Text   string // one line, which may quote users and tasks
-	Advice string `json:",omitempty"` // what to try, in sentences
+	Text   string        // one line, which may quote users and tasks
+	Advice string        `json:",omitempty"` // what to try, in sentences
+	Steps  remedy.Advice `json:",omitempty"` // Advice as data
 }
+
+// Try returns its advice. That of an earlier release has no steps.
+func (n Note) Try() remedy.Advice { return stepsOr(n.Steps, n.Advice) }
 
 // NoteKind classifies a Note for programs.
 type NoteKind string

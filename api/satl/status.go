@@ -7,6 +7,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
+	"satld/internal/model/remedy"
 	"satld/internal/model/rolloutstate"
 )
 
@@ -196,10 +197,11 @@ const (
 // Problem says why a task does not serve, or has failed. All its texts may quote users and tasks.
 type Problem struct {
 	Kind     ProblemKind
-	Cause    string   // one line: "nothing listens on 8080; the task listens on 80"
-	Advice   string   // what to try, in sentences
-	Evidence []string // observations, one line each; they quote the probe's output
-	Console  []string `json:",omitempty"` // the last lines of the task's log
+	Cause    string        // one line: "nothing listens on 8080; the task listens on 80"
+	Advice   string        // what to try, in sentences
+	Steps    remedy.Advice `json:",omitempty"` // Advice as data
+	Evidence []string      // observations, one line each; they quote the probe's output
+	Console  []string      `json:",omitempty"` // the last lines of the task's log
 	// LastWords is the line of the log that most likely says why the task has exited, or why its probe fails.
 	LastWords string    `json:",omitempty"`
 	Required  *Required `json:",omitempty"` // for the kind "required"
@@ -217,6 +219,16 @@ type Problem struct {
 	Task   string    `json:",omitempty"` // "web.1"
 	Node   string    `json:",omitempty"` // hostname
 	At     time.Time // when the task failed, or entered its state
+}
+
+// Try returns its advice. That of an earlier release has no steps.
+func (p *Problem) Try() remedy.Advice { return stepsOr(p.Steps, p.Advice) }
+
+func stepsOr(steps remedy.Advice, text string) remedy.Advice {
+	if steps == nil {
+		return remedy.Say(text)
+	}
+	return steps
 }
 
 // Required is a service that another one requires. A LastFailure has only its name.

@@ -1501,6 +1501,20 @@ components:
           schema:
             $ref: '#/components/schemas/ErrorResponse'
   schemas:
+    Advice:
+      type: array
+      description: Advice is what to try, in order.
+      items: {$ref: '#/components/schemas/AdviceStep'}
+    AdviceStep:
+      type: object
+      description: AdviceStep is a part of some advice.
+      required: [Text]
+      properties:
+        Edit:
+          $ref: '#/components/schemas/Edit'
+        Text:
+          type: string
+          description: Text is whole sentences. Before an Edit, the last one lacks its end, as in "Raise the limit".
     Answer:
       type: object
       description: 'Answer is a response that did not pass: an HTTP response, what a command printed, or what was wrong with TLS or gRPC.'
@@ -2157,6 +2171,25 @@ components:
       type: integer
       format: int64
       description: A duration in nanoseconds.
+    Edit:
+      type: object
+      description: Edit is a change to the settings of a service.
+      required: [Service]
+      properties:
+        Flags:
+          type: array
+          description: of `satl service update`
+          items: {type: string}
+        Remove:
+          type: array
+          description: keys and labels that the file may have, such as "mem_limit"
+          items: {type: string}
+        Service:
+          type: string
+          description: its name, or its key in the file
+        Set:
+          type: array
+          items: {$ref: '#/components/schemas/FileEntry'}
     ErrorResponse:
       type: object
       description: As in Docker's Engine API.
@@ -2309,6 +2342,20 @@ components:
         - `config`: it has not applied a change of its configuration
         - `hold`: a hold of ZFS keeps it from freeing space
       enum: [down, shutdown, filter, address, release, clone, certificate, memory, disk, snapshot, drain, dns, network, renewal, syslog, config, hold]
+    FileEntry:
+      type: object
+      description: FileEntry is a value for a Compose file, and the keys that lead to it within a service.
+      required: [Path]
+      properties:
+        Items:
+          type: array
+          description: in place of Value, those of a list
+          items: {type: string}
+        Path:
+          anyOf: [{type: array, items: {type: string}}, {type: "null"}]
+        Value:
+          type: string
+          description: as YAML
     FindingKind:
       type: string
       description: |-
@@ -2597,6 +2644,9 @@ components:
           description: what to try, in sentences
         Kind:
           $ref: '#/components/schemas/NoteKind'
+        Steps:
+          $ref: '#/components/schemas/Advice'
+          description: Advice as data
         Text:
           type: string
           description: one line, which may quote users and tasks
@@ -2911,6 +2961,9 @@ components:
         Required:
           $ref: '#/components/schemas/Required'
           description: for the kind "required"
+        Steps:
+          $ref: '#/components/schemas/Advice'
+          description: Advice as data
         Task:
           type: string
           description: '"web.1"'

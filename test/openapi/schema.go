@@ -24,6 +24,7 @@ import (
 	"satld/internal/host/program"
 	"satld/internal/model/diskspace"
 	"satld/internal/model/oneoff"
+	"satld/internal/model/remedy"
 	"satld/internal/model/revision"
 	"satld/orchestrator"
 )
@@ -56,6 +57,8 @@ var renamed = map[reflect.Type]string{
 	reflect.TypeFor[oneoff.Size]():           "TerminalSize",
 	reflect.TypeFor[porthealth.Verdict]():    "PortHealth",
 	reflect.TypeFor[program.Kind]():          "DefectKind",
+	reflect.TypeFor[remedy.Step]():           "AdviceStep",
+	reflect.TypeFor[remedy.Entry]():          "FileEntry",
 	reflect.TypeFor[volume.Volume]():         "DockerVolume",
 }
 

@@ -2,9 +2,6 @@
 
 // Package remedy words a change to a service as its user would make it: as YAML if the service comes from a Compose or
 // stack file, and otherwise as a command. A command would not help the former, because the next deploy undoes it.
-//
-// Advice is one line of text, so that it passes unharmed through warnings, webhooks and older clients. Its commands and
-// its YAML are in backticks, and work when they are pasted. Unfold turns that YAML into lines for people.
 package remedy
 
 import (
@@ -30,39 +27,35 @@ func For(name string, labels map[string]string) Service {
 	return Service{name: name, stack: t.Stack, key: t.FileKey()}
 }
 
-// How returns the end of a sentence such as "Raise the limit", without a period. That is one of
-//
-//	: `satl service update --limit-cpu 2 web`
-//	 in the Compose file, in place of any cpus: `services: {web: {deploy: {resources: {limits: {cpus: "2"}}}}}`
-func (s Service) How(changes ...Change) string {
+// How is Edit as the end of a sentence, without a period.
+func (s Service) How(changes ...Change) string { return s.Edit(changes...).String() }
+
+// Ask returns advice whose text leads up to some changes, as "Raise the limit" does.
+func (s Service) Ask(text string, changes ...Change) Advice {
+	return Advice{{Text: text, Edit: s.Edit(changes...)}}
+}
+
+// Edit returns some changes in the form that suits the service.
+func (s Service) Edit(changes ...Change) *Edit {
 	if s.stack == "" {
-		return ": " + s.update(changes)
+		return &Edit{Service: s.name, Flags: flagsFor(changes)}
 	}
-	var added []Change
-	var removed []string
+	e := &Edit{Service: s.key}
 	for _, c := range changes {
 		spelled := spellings[c.Setting]
 		if c.Value = cmp.Or(spelled.value, c.Value); c.Value == "" {
-			removed = append(removed, c.Setting.String())
+			e.Remove = append(e.Remove, c.Setting.String())
 			continue
 		}
-		added, removed = append(added, c), append(removed, c.Replaces...)
+		e.Set, e.Remove = append(e.Set, c.entry()), append(e.Remove, c.Replaces...)
 		if spelled.rival != "" {
-			removed = append(removed, spelled.rival)
+			e.Remove = append(e.Remove, spelled.rival)
 		}
 	}
-	text := " in the Compose file"
-	switch {
-	case len(added) == 0:
-		return text + ": remove the " + strings.Join(removed, " and the ")
-	case len(removed) > 0:
-		text += ", in place of any " + strings.Join(removed, " or ")
-	}
-	return text + ": `" + fold(s.key, added) + "`"
+	return e
 }
 
-func (s Service) update(changes []Change) string {
-	var flags []string
+func flagsFor(changes []Change) (flags []string) {
 	for _, c := range changes {
 		if c.flags != nil {
 			flags = append(flags, c.flags...)
@@ -72,10 +65,7 @@ func (s Service) update(changes []Change) string {
 			flags = append(flags, strings.Replace(word, "%s", c.Value, 1))
 		}
 	}
-	if s.name == "" { // it gets one when it is created
-		return Shell(flags...)
-	}
-	return Command(slices.Concat([]string{"service", "update"}, flags, []string{s.name})...)
+	return flags
 }
 
 // Name returns the flag or the key of a setting, for advice that knows no value for it.

@@ -75,11 +75,25 @@ func TestUnfold(t *testing.T) {
 	}
 }
 
+func TestParagraphs(t *testing.T) {
+	advice := Say("Wait.").Then(inFile.Ask("Raise it", StartPeriod.To("2m"), Retarget(80, []string{"81:8000"}))).Then(Say("See `services: {a: b}`."))
+	want := []Paragraph{
+		{
+			"Wait. Raise it in the Compose file, in place of any port that leads to 80:",
+			[]string{"services:", "  web:", "    healthcheck:", "      start_period: 2m", "    ports:", `      - "81:8000"`},
+		},
+		{Text: "See `services: {a: b}`."},
+	}
+	if got := advice.Paragraphs(); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestTextStaysText(t *testing.T) {
 	const command = "test \"`id`\" = '$A' # {x}: \\ \n\x1b[2J \u00e4"
 	for _, key := range []string{"web", "no", "123", "1e3", "a.b"} {
 		s := For("p_"+key, map[string]string{dockerlabel.Stack: "p"})
-		lines := strings.Join(Unfold(s.How(ProbeCommand.To(command)))[0].YAML, "\n")
+		lines := strings.Join(s.Ask("Probe it", ProbeCommand.To(command)).Paragraphs()[0].YAML, "\n")
 		var file struct {
 			Services map[string]struct{ Healthcheck struct{ Test string } }
 		}

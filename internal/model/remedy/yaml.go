@@ -7,36 +7,29 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"go.yaml.in/yaml/v4"
 )
 
-// entry is a value of a Compose file, as YAML, and the keys that lead to it.
-type entry struct {
-	path  []string
-	value string
+// Entry is a value for a Compose file, and the keys that lead to it within a service.
+type Entry struct {
+	Path  []string
+	Value string   `json:",omitempty"` // as YAML
+	Items []string `json:",omitempty"` // in place of Value, those of a list
 }
 
-// fold returns the part of a Compose file that makes some changes to a service, in one line.
-func fold(service string, changes []Change) string {
-	var entries []entry
-	for _, c := range changes {
-		value := c.Value
-		if c.entries != nil {
-			var quoted []string
-			for _, text := range c.entries {
-				quoted = append(quoted, quote(text))
-			}
-			value = "[" + strings.Join(quoted, ", ") + "]"
-		} else if !spellings[c.Setting].plain {
-			value = quote(value)
+// entry returns what a change writes into a file.
+func (c Change) entry() Entry {
+	e := Entry{Path: c.Setting.Path()}
+	switch {
+	case c.entries != nil:
+		for _, text := range c.entries {
+			e.Items = append(e.Items, quote(text))
 		}
-		entries = append(entries, entry{c.Setting.Path(), value})
+	case spellings[c.Setting].plain:
+		e.Value = c.Value
+	default:
+		e.Value = quote(c.Value)
 	}
-	if !plainKey.MatchString(service) || keyword.MatchString(service) {
-		service = quote(service)
-	}
-	return "services: {" + service + ": " + mapping(entries) + "}"
+	return e
 }
 
 var (
@@ -50,83 +43,75 @@ var escapes = strings.NewReplacer("$", "$$", "`", `\x60`)
 // quote returns a string of YAML, whose escapes include those of Go.
 func quote(text string) string { return escapes.Replace(strconv.QuoteToASCII(text)) }
 
-func mapping(entries []entry) string {
-	var keys, pairs []string
-	for _, e := range entries {
-		key := e.path[0]
-		if slices.Contains(keys, key) {
-			continue
+// node is a key of YAML. It has either a value or more keys.
+type node struct {
+	key   string
+	value Entry
+	below []*node
+}
+
+// tree returns the part of a Compose file that has the entries.
+func (e *Edit) tree() *node {
+	key := e.Service
+	if !plainKey.MatchString(key) || keyword.MatchString(key) {
+		key = quote(key)
+	}
+	root := &node{key: "services"}
+	for _, entry := range e.Set {
+		n := root.child(key)
+		for _, key := range entry.Path {
+			n = n.child(key)
 		}
-		keys = append(keys, key)
-		if len(e.path) > 1 {
-			e.value = mapping(below(key, entries))
-		}
-		pairs = append(pairs, key+": "+e.value)
+		n.value = entry
 	}
-	return "{" + strings.Join(pairs, ", ") + "}"
+	return root
 }
 
-func below(key string, entries []entry) (inner []entry) {
-	for _, e := range entries {
-		if e.path[0] == key {
-			inner = append(inner, entry{e.path[1:], e.value})
-		}
+// child returns the node below n that has a key, and adds it if there is none.
+func (n *node) child(key string) *node {
+	if i := slices.IndexFunc(n.below, func(c *node) bool { return c.key == key }); i >= 0 {
+		return n.below[i]
 	}
-	return inner
+	n.below = append(n.below, &node{key: key})
+	return n.below[len(n.below)-1]
 }
 
-// Paragraph is a piece of advice, and the lines of YAML that follow it, if any.
-type Paragraph struct {
-	Text string
-	YAML []string
+func (e *Edit) flowYAML() string    { return e.tree().flow() }
+func (e *Edit) blockYAML() []string { return e.tree().block() }
+
+// flow returns a node in one line.
+func (n *node) flow() string {
+	if n.value.Items != nil {
+		return n.key + ": [" + strings.Join(n.value.Items, ", ") + "]"
+	}
+	if n.below == nil {
+		return n.key + ": " + n.value.Value
+	}
+	var pairs []string
+	for _, c := range n.below {
+		pairs = append(pairs, c.flow())
+	}
+	return n.key + ": {" + strings.Join(pairs, ", ") + "}"
 }
 
-var folded = regexp.MustCompile("`(services: \\{[^`]*\\})`\\.?")
-
-// Unfold splits advice at its YAML, and writes that as a Compose file does, with a line for each key.
-func Unfold(advice string) (all []Paragraph) {
-	done := 0
-	for _, at := range folded.FindAllStringSubmatchIndex(advice, -1) {
-		lines, err := unfold(advice[at[2]:at[3]])
-		if err != nil {
-			continue // it only looks like ours, so it stays text
-		}
-		all = append(all, Paragraph{strings.TrimSpace(advice[done:at[0]]), lines})
-		done = at[1]
+// block returns a node with a line for each key and item.
+func (n *node) block() []string {
+	if n.value.Value != "" {
+		return []string{n.key + ": " + n.value.Value}
 	}
-	if rest := strings.TrimSpace(advice[done:]); rest != "" {
-		all = append(all, Paragraph{Text: rest})
+	var inner []string
+	for _, item := range n.value.Items {
+		inner = append(inner, "- "+item)
 	}
-	return all
+	for _, c := range n.below {
+		inner = append(inner, c.block()...)
+	}
+	return append([]string{n.key + ":"}, indent(inner)...)
 }
 
-// Lines returns the paragraphs of advice, each in one line, and their YAML indented below them.
-func Lines(advice string) (lines []string) {
-	for _, p := range Unfold(advice) {
-		lines = append(lines, p.Text)
-		for _, line := range p.YAML {
-			lines = append(lines, "  "+line)
-		}
+func indent(lines []string) (indented []string) {
+	for _, line := range lines {
+		indented = append(indented, "  "+line)
 	}
-	return lines
-}
-
-func unfold(line string) ([]string, error) {
-	var document yaml.Node
-	if err := yaml.Unmarshal([]byte(line), &document); err != nil {
-		return nil, err
-	}
-	useBlocks(&document)
-	text, err := yaml.Dump(&document, yaml.WithV3Defaults(), yaml.WithIndent(2), yaml.WithLineWidth(-1))
-	if err != nil {
-		return nil, err
-	}
-	return strings.Split(strings.TrimSuffix(string(text), "\n"), "\n"), nil
-}
-
-func useBlocks(n *yaml.Node) {
-	n.Style &^= yaml.FlowStyle
-	for _, child := range n.Content {
-		useBlocks(child)
-	}
+	return indented
 }
