@@ -87,9 +87,10 @@ type FieldError struct {
 	Problem string // "must be 0 or >= 1ms, not -1ns"
 }
 
-func (e *FieldError) Error() string {
-	return words.Plain(fmt.Sprintf("invalid healthcheck: %s %s", e.Field, e.Problem))
-}
+func (e *FieldError) Error() string { return "invalid healthcheck: " + e.Detail() }
+
+// Detail returns the field and its problem as a sentence.
+func (e *FieldError) Detail() string { return words.Plain(e.Field + " " + e.Problem) }
 
 // InvalidParameter implements errdefs.ErrInvalidParameter.
 func (e *FieldError) InvalidParameter() {}

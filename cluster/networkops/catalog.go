@@ -19,6 +19,7 @@ import (
 
 	"satld/cluster/access"
 	"satld/cluster/objects"
+	"satld/internal/model/refusal"
 	"satld/internal/util/fault"
 	"satld/network"
 	"satld/swarmspec"
@@ -193,7 +194,7 @@ func (c *Catalog) Find(term, scope string) (*Network, error) {
 	if outside != nil && scope == ScopeSwarm {
 		return nil, fault.NotFound("network %s not found: services need a network with driver overlay, not %s", term, outside.Driver)
 	}
-	return nil, fault.NotFound("network %s not found", term)
+	return nil, refusal.Refusal{Kind: refusal.MissingNetwork, Value: term}.Mark(fault.NotFound("network %s not found", term))
 }
 
 // Names returns a function that maps network IDs to names. It knows this node's

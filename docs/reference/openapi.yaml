@@ -2192,9 +2192,12 @@ components:
           items: {$ref: '#/components/schemas/FileEntry'}
     ErrorResponse:
       type: object
-      description: As in Docker's Engine API.
+      description: ErrorResponse is the body of an error of the API.
       required: [message]
       properties:
+        Refusal:
+          $ref: '#/components/schemas/Refusal'
+          description: Refusal is there if the error is about a part of a stack or a Compose project.
         message:
           type: string
     Evidence:
@@ -3018,6 +3021,32 @@ components:
         - `undecided`: it has shown none of these, but has not been watched for long
         - `unreadable`: its node cannot tell
       enum: [cpu, disk, closed_port, undecided, unreadable, idle]
+    Refusal:
+      type: object
+      description: Refusal says which part of a Compose file an error is about.
+      properties:
+        Advice:
+          $ref: '#/components/schemas/Advice'
+          description: Advice is what the message ends with.
+        Key:
+          type: string
+          description: Key is a path within that service, such as deploy.labels. Without a service it starts at the top, as networks.back does.
+        Kind:
+          $ref: '#/components/schemas/RefusalKind'
+        Service:
+          type: string
+          description: Service is the name of a service in the file.
+        Value:
+          type: string
+          description: Value is the label, item or value under that key which is refused.
+    RefusalKind:
+      type: string
+      description: |-
+        RefusalKind is a kind of mistake that has a next step of its own.
+
+        - `missing-network`: the value is an external network that does not exist
+        - `bad-restart-condition`: the value is no condition of a restart policy
+      enum: [missing-network, bad-restart-condition]
     Release:
       type: object
       description: 'Release is one state of a stack: a revision of each of its services. GET /satl/v1/stacks/{name}/releases returns those that are kept, oldest first.'

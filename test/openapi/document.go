@@ -12,8 +12,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/docker/docker/api/types"
 	"go.yaml.in/yaml/v4"
+
+	"satld/internal/model/refusal"
 )
 
 // Prefix begins the path of each request. The paths in the file lack it.
@@ -109,7 +110,7 @@ func Generate() ([]byte, error) {
 	doc.Components.Responses = map[string]response{"Error": {
 		Description: "The request is invalid (400), its object does not exist (404) or is in the wrong state (409), " +
 			"satld has failed (500) or lacks the feature (501), or it needs a manager, a leader or another node (503).",
-		Content: jsonOf[types.ErrorResponse]().content(g),
+		Content: jsonOf[refusal.Response]().content(g),
 	}}
 	doc.Components.Schemas = g.schemas
 

@@ -24,6 +24,7 @@ import (
 	"satld/internal/host/program"
 	"satld/internal/model/diskspace"
 	"satld/internal/model/oneoff"
+	"satld/internal/model/refusal"
 	"satld/internal/model/remedy"
 	"satld/internal/model/revision"
 	"satld/orchestrator"
@@ -57,6 +58,8 @@ var renamed = map[reflect.Type]string{
 	reflect.TypeFor[oneoff.Size]():           "TerminalSize",
 	reflect.TypeFor[porthealth.Verdict]():    "PortHealth",
 	reflect.TypeFor[program.Kind]():          "DefectKind",
+	reflect.TypeFor[refusal.Kind]():          "RefusalKind",
+	reflect.TypeFor[refusal.Response]():      "ErrorResponse",
 	reflect.TypeFor[remedy.Step]():           "AdviceStep",
 	reflect.TypeFor[remedy.Entry]():          "FileEntry",
 	reflect.TypeFor[volume.Volume]():         "DockerVolume",

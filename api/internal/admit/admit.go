@@ -9,7 +9,9 @@ package admit
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -45,7 +47,7 @@ type Checker struct {
 func checkOptions(c *container.Config, h *container.HostConfig) error {
 	_, stopErr := executor.StopCommand(c)
 	return cmp.Or(
-		under("labels", stopErr),
+		under("labels", about(executor.LabelStopCommand, stopErr)),
 		under("environment", Env(c.Env)),
 		under("working_dir", checkWorkingDir(c.WorkingDir)),
 		under("stop_signal", checkStopSignal(c.StopSignal)),
@@ -56,10 +58,16 @@ func checkOptions(c *container.Config, h *container.HostConfig) error {
 		under("dns_opt", checkOneLine("DNS option", h.DNSOptions...)),
 		under("oom_score_adj", checkOOMScore(h.OomScoreAdj)),
 		under("ulimits", checkUlimits(h.Ulimits)),
-		under("cap_add", jail.CheckCapabilities(h.CapAdd, nil)),
-		under("cap_drop", jail.CheckCapabilities(nil, h.CapDrop)),
-		under("sysctls", jail.CheckSysctls(h.Sysctls, h.NetworkMode.IsHost(), h.IpcMode.IsHost(), h.UTSMode.IsHost())),
+		under("cap_add", checkEach(h.CapAdd, func(name string) error { return jail.CheckCapabilities([]string{name}, nil) })),
+		under("cap_drop", checkEach(h.CapDrop, func(name string) error { return jail.CheckCapabilities(nil, []string{name}) })),
+		under("sysctls", checkSysctls(h)),
 	)
+}
+
+func checkSysctls(h *container.HostConfig) error {
+	return checkEach(slices.Sorted(maps.Keys(h.Sysctls)), func(name string) error {
+		return jail.CheckSysctls(map[string]string{name: h.Sysctls[name]}, h.NetworkMode.IsHost(), h.IpcMode.IsHost(), h.UTSMode.IsHost())
+	})
 }
 
 func checkWorkingDir(dir string) error {
@@ -87,7 +95,7 @@ func checkExtraHosts(hosts []string) error {
 	for _, h := range hosts {
 		name, addr, _ := strings.Cut(h, ":")
 		if _, err := netip.ParseAddr(strings.Trim(addr, "[]")); name == "" || err != nil && addr != executor.HostGateway {
-			return fault.Invalid("invalid extra host %q: must be a name and an IP address or %s", h, executor.HostGateway)
+			return about(name, fault.Invalid("invalid extra host %q: must be a name and an IP address or %s", h, executor.HostGateway))
 		}
 	}
 	return nil
@@ -99,7 +107,7 @@ func checkNameServers(servers []string) error {
 	}
 	for _, s := range servers {
 		if _, err := netip.ParseAddr(s); err != nil {
-			return fault.Invalid("invalid name server %q: %v", s, err)
+			return about(s, fault.Invalid("invalid name server %q: %v", s, err))
 		}
 	}
 	return nil
@@ -110,7 +118,7 @@ func checkNameServers(servers []string) error {
 func checkOneLine(what string, values ...string) error {
 	for _, v := range values {
 		if strings.ContainsFunc(v, unicode.IsControl) {
-			return fault.Invalid("invalid %s %q: contains a control character", what, v)
+			return about(v, fault.Invalid("invalid %s %q: contains a control character", what, v))
 		}
 	}
 	return nil
@@ -129,7 +137,7 @@ func checkUlimits(ulimits []*container.Ulimit) error {
 			return fault.Invalid("invalid ulimit: Ulimits has an empty entry")
 		}
 		if err := jail.CheckUlimit(u.Name); err != nil {
-			return err
+			return about(u.Name, err)
 		}
 		if uint64(u.Soft) > uint64(u.Hard) { // -1 is unlimited, the largest value
 			return fault.Invalid("invalid ulimit: %v: the soft limit exceeds the hard limit", u)
@@ -143,7 +151,7 @@ func Env(env []string) error {
 	for _, kv := range env {
 		name, _, _ := strings.Cut(kv, "=")
 		if name == "" || strings.ContainsRune(kv, 0) {
-			return fault.Invalid("invalid environment variable: %q", kv)
+			return about(kv, fault.Invalid("invalid environment variable: %q", kv))
 		}
 	}
 	return nil

@@ -28,16 +28,16 @@ func admitBackoff(spec *swarm.ServiceSpec) error {
 	limit, p, delay := restart.BackoffOf(spec.Labels).Max, spec.TaskTemplate.RestartPolicy, RestartDelay(spec)
 	switch {
 	case limit == 0 && spec.Labels[restart.LabelResetAfter] != "":
-		return fault.Invalid("label %s needs %s", restart.LabelResetAfter, name)
+		return errLabel(restart.LabelResetAfter, "needs %s", name)
 	case limit == 0:
 	case hasJobMode(spec):
-		return fault.Invalid("label %s requires mode replicated or global", name)
+		return errLabel(name, "requires mode replicated or global")
 	case p != nil && p.Condition == swarm.RestartPolicyConditionNone:
-		return fault.Invalid("label %s contradicts RestartPolicy.Condition none: nothing is restarted", name)
+		return errLabel(name, "contradicts RestartPolicy.Condition none: nothing is restarted")
 	case delay == 0:
-		return fault.Invalid("label %s contradicts RestartPolicy.Delay 0s, which stays 0s when it doubles", name)
+		return errLabel(name, "contradicts RestartPolicy.Delay 0s, which stays 0s when it doubles")
 	case limit < delay:
-		return fault.Invalid("label %s=%v contradicts RestartPolicy.Delay %v: it cannot be shorter", name, limit, delay)
+		return about(name, fault.Invalid("label %s=%v contradicts RestartPolicy.Delay %v: it cannot be shorter", name, limit, delay))
 	}
 	return nil
 }

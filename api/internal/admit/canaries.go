@@ -21,16 +21,29 @@ func admitCanaries(spec *swarm.ServiceSpec) error {
 	c, err := swarmspec.CanariesOf(spec.Labels)
 	switch port := traits.FromRequest(spec).HostPort; {
 	case err != nil:
-		return fault.Invalid("%v", err)
+		return about(badCanaryLabel(spec.Labels), fault.Invalid("%v", err))
 	case c.Count == 0:
 		return nil
 	case hasJobMode(spec):
-		return fault.Invalid("label %s is not supported for jobs", traits.LabelCanaries)
+		return errLabel(traits.LabelCanaries, "is not supported for jobs")
 	case spec.Mode.Global != nil && port != 0:
-		return fault.Invalid("label %s cannot be used with port %d (mode host) in mode global: a canary and the old task of its node cannot share the port",
-			traits.LabelCanaries, port)
+		return errLabel(traits.LabelCanaries, "cannot be used with port %d (mode host) in mode global: a canary and the old task of its node cannot share the port", port)
 	}
 	return nil
+}
+
+// badCanaryLabel returns the label of canaries that makes those before it invalid.
+func badCanaryLabel(labels map[string]string) string {
+	some := map[string]string{}
+	for _, name := range []string{traits.LabelCanaries, swarmspec.LabelCanaryTraffic, swarmspec.LabelPromoteAfter} {
+		if value, set := labels[name]; set {
+			some[name] = value
+		}
+		if _, err := swarmspec.CanariesOf(some); err != nil {
+			return name
+		}
+	}
+	return ""
 }
 
 // canariesOf reads labels that admitCanaries has checked.

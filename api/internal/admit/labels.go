@@ -131,50 +131,60 @@ func adviseMove(spec *swarm.ServiceSpec, from, to string) string {
 }
 
 func admitOwnLabels(spec *swarm.ServiceSpec) error {
-	for _, name := range ownLabels(spec.Labels) {
-		if strings.HasPrefix(name, apps.LabelPrefix) {
-			if err := admitAppLabel(name, spec.Labels[name]); err != nil {
-				return err
-			}
-			continue
-		}
-		check, ok := serviceLabels[name]
-		switch {
-		case !ok && isContainerLabel(name):
-			return fault.Invalid("label %s is a container label, not a service label%s", name, adviseMove(spec, keyServiceLabels, "the service's own key labels, beside image"))
-		case !ok:
-			return errUnknownLabel(name)
-		}
-		if wrong := check(spec.Labels[name]); wrong != "" {
-			return fault.Invalid("label %s %s", name, wrong)
-		}
+	if err := checkEach(ownLabels(spec.Labels), func(name string) error { return admitOwnLabel(spec, name) }); err != nil {
+		return err
 	}
 	if e := spec.EndpointSpec; e != nil && e.Mode == swarm.ResolutionModeDNSRR && spec.Labels[swarmspec.LabelNameVIP] == "true" {
-		return fault.Invalid("label %s needs endpoint mode vip: in mode dnsrr a service has no virtual IP", swarmspec.LabelNameVIP)
+		return errLabel(swarmspec.LabelNameVIP, "needs endpoint mode vip: in mode dnsrr a service has no virtual IP")
 	}
 	return admitAppHealth(spec)
 }
 
+func admitOwnLabel(spec *swarm.ServiceSpec, name string) error {
+	if strings.HasPrefix(name, apps.LabelPrefix) {
+		return admitAppLabel(name, spec.Labels[name])
+	}
+	check, ok := serviceLabels[name]
+	switch {
+	case !ok && isContainerLabel(name):
+		return fault.Invalid("label %s is a container label, not a service label%s", name, adviseMove(spec, keyServiceLabels, "the service's own key labels, beside image"))
+	case !ok:
+		return errUnknownLabel(name)
+	}
+	if wrong := check(spec.Labels[name]); wrong != "" {
+		return fault.Invalid("label %s %s", name, wrong)
+	}
+	return nil
+}
+
 func admitContainerLabels(spec *swarm.ServiceSpec) error {
-	for _, name := range ownLabels(spec.TaskTemplate.ContainerSpec.Labels) {
-		if strings.HasPrefix(name, apps.LabelPrefix) {
-			if err := admitAppLabel(name, spec.TaskTemplate.ContainerSpec.Labels[name]); err != nil {
-				return err
-			}
-			continue
-		}
-		switch _, ofService := serviceLabels[name]; {
-		case name == healthcheck.LabelRequires:
-		case ofService:
-			return fault.Invalid("label %s is a service label, not a container label%s", name, adviseMove(spec, keyContainerLabels, keyServiceLabels))
-		case !isContainerLabel(name):
-			return errUnknownLabel(name)
-		}
+	labels := spec.TaskTemplate.ContainerSpec.Labels
+	if err := checkEach(ownLabels(labels), func(name string) error { return admitContainerLabel(spec, name) }); err != nil {
+		return err
 	}
-	if p, ok := spec.TaskTemplate.ContainerSpec.Labels[platform.ImageLabel]; ok && !platformName.MatchString(p) {
-		return fault.Invalid("label %s must be an operating system and an architecture, such as linux/amd64, not %q", platform.ImageLabel, p)
+	if p, ok := labels[platform.ImageLabel]; ok && !platformName.MatchString(p) {
+		return errLabel(platform.ImageLabel, "must be an operating system and an architecture, such as linux/amd64, not %q", p)
 	}
-	return admitJail(spec.TaskTemplate.ContainerSpec.Labels, platform.OS)
+	return admitJail(labels, platform.OS)
+}
+
+func admitContainerLabel(spec *swarm.ServiceSpec, name string) error {
+	if strings.HasPrefix(name, apps.LabelPrefix) {
+		return admitAppLabel(name, spec.TaskTemplate.ContainerSpec.Labels[name])
+	}
+	switch _, ofService := serviceLabels[name]; {
+	case name == healthcheck.LabelRequires:
+	case ofService:
+		return fault.Invalid("label %s is a service label, not a container label%s", name, adviseMove(spec, keyContainerLabels, keyServiceLabels))
+	case !isContainerLabel(name):
+		return errUnknownLabel(name)
+	}
+	return nil
+}
+
+// errLabel refuses a label. The format continues a sentence that begins with it.
+func errLabel(name, format string, args ...any) error {
+	return about(name, fault.Invalid("label %s %s", name, fmt.Sprintf(format, args...)))
 }
 
 // admitAppHealth refuses healthcheck.LabelAppHealth where it would have no effect.
@@ -183,11 +193,11 @@ func admitAppHealth(spec *swarm.ServiceSpec) error {
 		return nil
 	}
 	if !apps.Belongs(spec.TaskTemplate.ContainerSpec.Labels) {
-		return fault.Invalid("label %s needs an application: deploy the service in a stack or a Compose project", healthcheck.LabelAppHealth)
+		return errLabel(healthcheck.LabelAppHealth, "needs an application: deploy the service in a stack or a Compose project")
 	}
 	inHostMode := func(p swarm.PortConfig) bool { return p.PublishMode == swarm.PortConfigPublishModeHost }
 	if e := spec.EndpointSpec; e == nil || len(e.Ports) == 0 || slices.ContainsFunc(e.Ports, inHostMode) {
-		return fault.Invalid("label %s needs a published port, and none in host mode", healthcheck.LabelAppHealth)
+		return errLabel(healthcheck.LabelAppHealth, "needs a published port, and none in host mode")
 	}
 	return nil
 }
@@ -205,16 +215,13 @@ var platformName = regexp.MustCompile(`^[a-z]+/[a-z0-9_]+$`)
 // admitJail checks the labels that set jail parameters. system is the operating
 // system that services run on.
 func admitJail(labels map[string]string, system string) error {
-	params := make(map[string]string)
-	for name, value := range labels {
-		if param, ok := strings.CutPrefix(name, jailPrefix); ok {
-			params[param] = value
+	names := slices.DeleteFunc(ownLabels(labels), func(name string) bool { return !strings.HasPrefix(name, jailPrefix) })
+	for _, name := range names {
+		if err := jail.CheckParams(map[string]string{strings.TrimPrefix(name, jailPrefix): labels[name]}); err != nil {
+			return about(name, fault.Invalid("%v", err))
 		}
 	}
-	if err := jail.CheckParams(params); err != nil {
-		return fault.Invalid("%v", err)
-	}
-	if len(params) > 0 && system != "freebsd" {
+	if len(names) > 0 && system != "freebsd" {
 		return fault.NotSupported("labels %s* set parameters of FreeBSD jails and are not supported on %s", jailPrefix, system)
 	}
 	return nil
@@ -279,16 +286,15 @@ func admitScheduling(spec *swarm.ServiceSpec) error {
 	job := hasJobMode(spec)
 	for _, name := range []string{jobrun.LabelSchedule, jobrun.LabelMissed, jobrun.LabelTimeout, orchestrator.LabelOverdue} {
 		if _, set := spec.Labels[name]; set && !job {
-			return fault.Invalid("label %s requires mode replicated-job or global-job", name)
+			return errLabel(name, "requires mode replicated-job or global-job")
 		}
 	}
 	replicated := !job && spec.Mode.Global == nil
 	if _, set := spec.Labels[orchestrator.LabelRebalance]; set && !replicated {
-		return fault.Invalid("label %s requires mode replicated", orchestrator.LabelRebalance)
+		return errLabel(orchestrator.LabelRebalance, "requires mode replicated")
 	}
 	if data, pinned := traits.OfRequest(spec).Anchor(); pinned && spec.Labels[orchestrator.LabelRebalance] == "true" {
-		return fault.Invalid("label %s cannot be used with %s, because tasks stay with their data: remove the label, or give the volume the label %s=%s",
-			orchestrator.LabelRebalance, data, volumeapi.PlacementLabel, volumeapi.PlaceAnywhere)
+		return errLabel(orchestrator.LabelRebalance, "cannot be used with %s, because tasks stay with their data: remove the label, or give the volume the label %s=%s", data, volumeapi.PlacementLabel, volumeapi.PlaceAnywhere)
 	}
 	return nil
 }

@@ -7,12 +7,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/docker/docker/api/types/mount"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/portaddr"
+	"satld/internal/model/refusal"
+	"satld/internal/model/restart"
+	"satld/swarmspec"
 )
 
 // inShop returns a service from a file that publishes some ports.
@@ -59,12 +63,46 @@ func TestWarningsOfAMissingProbe(t *testing.T) {
 	}
 }
 
-func TestTooLittleMemoryHasItsKey(t *testing.T) {
-	for bytes, want := range map[int64]string{512: "services.web.deploy.resources.limits.memory: invalid memory value 512", 4 << 20: "<nil>"} {
-		spec := inShop(nil)
-		spec.TaskTemplate.Resources = &swarm.ResourceRequirements{Limits: &swarm.Limit{MemoryBytes: bytes}}
-		if _, err := Spec(spec, nil); !strings.HasPrefix(fmt.Sprint(err), want) {
-			t.Errorf("%d: %v", bytes, err)
+func TestRefusalsSayWhatTheyAreAbout(t *testing.T) {
+	type spec = *swarm.ServiceSpec
+	label := func(name, value string) func(spec) { return func(s spec) { s.Labels[name] = value } }
+	ownLabel := func(name, value string) func(spec) {
+		return func(s spec) { s.TaskTemplate.ContainerSpec.Labels[name] = value }
+	}
+	for _, c := range []struct {
+		change     func(spec)
+		key, value string
+	}{
+		{label("satl.traffic.drain", "soon"), "deploy.labels", "satl.traffic.drain"},
+		{label("satl.schedule", "@daily"), "deploy.labels", "satl.schedule"},
+		{label(swarmspec.LabelPromoteAfter, "1m"), "deploy.labels", swarmspec.LabelPromoteAfter},
+		{label(restart.LabelResetAfter, "1m"), "deploy.labels", restart.LabelResetAfter},
+		{ownLabel("satl.health.htp", "/"), "labels", "satl.health.htp"},
+		{ownLabel("satl.health.tcp", "eighty"), "labels", "satl.health.tcp"},
+		{ownLabel("satl.health.https", "/"), "labels", "satl.health.https"},
+		{ownLabel("satl.ready.http", "/"), "labels", "satl.ready.http"},
+		{ownLabel("satl.jail.sysvshm", "x"), "labels", "satl.jail.sysvshm"},
+		{func(s spec) { s.TaskTemplate.ContainerSpec.CapabilityAdd = []string{"KILL", "FLY"} }, "cap_add", "FLY"},
+		{func(s spec) {
+			s.TaskTemplate.ContainerSpec.Mounts = []mount.Mount{{Type: mount.TypeVolume, Target: "data"}}
+		}, "volumes", "data"},
+		{func(s spec) { s.TaskTemplate.LogDriver = &swarm.Driver{Name: "pigeon"} }, "logging", "pigeon"},
+		{func(s spec) {
+			s.TaskTemplate.LogDriver = &swarm.Driver{Name: "json-file", Options: map[string]string{"max-size": "1m", "size": "1"}}
+		}, "logging", "size"},
+		{func(s spec) {
+			s.TaskTemplate.Placement = &swarm.Placement{Constraints: []string{"node.role==manager", "a=b"}}
+		}, "deploy.placement", "a=b"},
+		{func(s spec) {
+			s.TaskTemplate.Resources = &swarm.ResourceRequirements{Limits: &swarm.Limit{MemoryBytes: 512}}
+		}, "deploy.resources.limits.memory", ""},
+	} {
+		s := inShop(map[string]string{})
+		c.change(s)
+		_, err := Spec(s, nil)
+		got := refusal.Of(err)
+		if got.Service != "web" || got.Key != c.key || got.Value != c.value || !strings.HasPrefix(fmt.Sprint(err), "services.web."+c.key+": ") {
+			t.Errorf("%v: got %+v, want %s and %q", err, got, c.key, c.value)
 		}
 	}
 }

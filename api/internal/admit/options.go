@@ -36,7 +36,7 @@ func admitOptions(spec *swarm.ServiceSpec) (warnings []string, err error) {
 	}
 	asked, err := taskopts.Of(labels)
 	if err != nil {
-		return nil, under("labels", fault.Invalid("%v", err))
+		return nil, under("labels", about(taskopts.Label, fault.Invalid("%v", err)))
 	}
 	if asked.CgroupParent != "" {
 		asked.CgroupParent = path.Join("/", asked.CgroupParent)

@@ -43,12 +43,12 @@ func admitPorts(spec *swarm.ServiceSpec) error {
 		switch p.Protocol {
 		case "", swarm.PortConfigProtocolTCP, swarm.PortConfigProtocolUDP, swarm.PortConfigProtocolSCTP:
 		default:
-			return fault.Invalid("invalid published port: unknown protocol %q", p.Protocol)
+			return about(string(p.Protocol), fault.Invalid("invalid published port: unknown protocol %q", p.Protocol))
 		}
 		switch p.PublishMode {
 		case "", swarm.PortConfigPublishModeIngress, swarm.PortConfigPublishModeHost:
 		default:
-			return fault.Invalid("invalid published port: unknown publish mode %q", p.PublishMode)
+			return about(string(p.PublishMode), fault.Invalid("invalid published port: unknown publish mode %q", p.PublishMode))
 		}
 		if p.TargetPort == 0 || p.TargetPort > 65535 {
 			return fault.Invalid("invalid target port %d: must be between 1 and 65535", p.TargetPort)

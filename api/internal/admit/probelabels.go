@@ -3,7 +3,6 @@
 package admit
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -15,6 +14,7 @@ import (
 
 	"satld/healthcheck"
 	"satld/internal/model/dockerlabel"
+	"satld/internal/model/refusal"
 	"satld/internal/model/remedy"
 	"satld/internal/util/fault"
 )
@@ -27,23 +27,37 @@ func probeError(spec *swarm.ServiceSpec, err error, exposed map[string]struct{})
 	}
 	text := err.Error()
 	if spec.Labels[dockerlabel.Stack] != "" {
-		text = "label " + text[strings.Index(text, ": ")+len(": "):]
+		text = "label " + wrong.Detail()
 	}
-	step := cmp.Or(pathOnly(spec, wrong.Field), completeProbe(spec, wrong.Field, likelyPort(exposed)))
-	return under("labels", fault.Invalid("%s%s", text, step))
+	advice := pathOnly(spec, wrong.Field)
+	if advice == nil {
+		advice = completeProbe(spec, wrong.Field, likelyPort(exposed))
+	}
+	return under("labels", about(writtenLabel(spec, wrong.Field), refusal.Advise(fault.Invalid("%s", text), advice)))
+}
+
+// writtenLabel returns a refused label if the service has it. Otherwise it is a missing port, and its HTTP probe stands for it.
+func writtenLabel(spec *swarm.ServiceSpec, refused string) string {
+	probe := strings.TrimSuffix(refused, ".port")
+	for _, name := range []string{refused, probe, probe + "s"} {
+		if _, set := spec.TaskTemplate.ContainerSpec.Labels[name]; set {
+			return name
+		}
+	}
+	return ""
 }
 
 // notAPath matches what people write instead of a path: a URL, an address, a port, or a path without its slash.
 var notAPath = regexp.MustCompile(`^(?:(https?)://[^/:]*|localhost|127\.0\.0\.1|0\.0\.0\.0)?(?::?(\d+)(?:/|$))?/?([^\s#]*)$`)
 
-// pathOnly returns a sentence with the right value for a label of an HTTP probe that has no path, or "".
-func pathOnly(spec *swarm.ServiceSpec, refused string) string {
+// pathOnly returns advice with the right value for a label of an HTTP probe that has no path, or nil.
+func pathOnly(spec *swarm.ServiceSpec, refused string) remedy.Advice {
 	value := spec.TaskTemplate.ContainerSpec.Labels[refused]
 	settings := []remedy.Setting{remedy.ProbeHTTP, remedy.ProbeHTTPS, remedy.ReadyHTTP}
 	i := slices.IndexFunc(settings, func(s remedy.Setting) bool { return slices.Contains(s.Path(), refused) })
 	m := notAPath.FindStringSubmatch(value)
 	if i < 0 || m == nil || strings.HasPrefix(value, "/") {
-		return ""
+		return nil
 	}
 	scheme, port, path := m[1], m[2], "/"+m[3]
 	if value == "true" {
@@ -59,7 +73,7 @@ func pathOnly(spec *swarm.ServiceSpec, refused string) string {
 	if port != "" {
 		changes = append(changes, portSetting.To(port))
 	}
-	return ". The probe connects to the task itself, so write only the path" + how(spec, changes...)
+	return askFor(spec, "The probe connects to the task itself, so write only the path", changes...)
 }
 
 // likelyPort returns the only TCP port that an image exposes, or else an example.
@@ -70,8 +84,8 @@ func likelyPort(exposed map[string]struct{}) string {
 	return "8000"
 }
 
-// completeProbe returns a sentence with the labels that a probe lacks, or "" if adding some does not mend the refused one.
-func completeProbe(spec *swarm.ServiceSpec, refused, port string) string {
+// completeProbe returns advice with the labels that a probe lacks, or nil if adding some does not mend the refused one.
+func completeProbe(spec *swarm.ServiceSpec, refused, port string) remedy.Advice {
 	prefix, pathSetting, portSetting := healthcheck.LabelPrefix, remedy.ProbeHTTP, remedy.ProbePort
 	if strings.HasPrefix(refused, healthcheck.ReadyPrefix) {
 		prefix, pathSetting, portSetting = healthcheck.ReadyPrefix, remedy.ReadyHTTP, remedy.ReadyPort
@@ -94,11 +108,11 @@ func completeProbe(spec *swarm.ServiceSpec, refused, port string) string {
 	}
 	switch withPath, withPort := pathSetting.To("/"), portSetting.To(port); {
 	case mends(withPort):
-		return fmt.Sprintf(". Give %s the port on which the application listens (%s is a guess)%s", kind, port, how(spec, withPort))
+		return askFor(spec, fmt.Sprintf("Give %s the port on which the application listens (%s is a guess)", kind, port), withPort)
 	case mends(withPath):
-		return ". Name a path to probe, such as /" + how(spec, withPath)
+		return askFor(spec, "Name a path to probe, such as /", withPath)
 	case mends(withPath, withPort):
-		return ". Name a path to probe, and the port on which the application listens" + how(spec, withPath, withPort)
+		return askFor(spec, "Name a path to probe, and the port on which the application listens", withPath, withPort)
 	}
-	return ""
+	return nil
 }

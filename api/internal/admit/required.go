@@ -87,12 +87,12 @@ func (all dependents) fullNames(stack string, short []string) (names []string) {
 // or their failures would excuse each other without end. It warns of required services that cannot serve.
 func (all dependents) admit(spec *swarm.ServiceSpec) (warnings []string, err error) {
 	if cycle := findCycle(spec.Name, all.awaitedBy); cycle != nil {
-		return nil, inStack(spec, under(keyServiceLabels, fault.Invalid("label %s: services would wait for each other: %s",
-			depends.LabelAfter, strings.Join(cycle, " after "))))
+		return nil, inStack(spec, under(keyServiceLabels, about(depends.LabelAfter, fault.Invalid("label %s: services would wait for each other: %s",
+			depends.LabelAfter, strings.Join(cycle, " after ")))))
 	}
 	if cycle := findCycle(spec.Name, all.requiredBy); cycle != nil {
-		return nil, inStack(spec, under("labels", fault.Invalid("label %s: services would require each other: %s",
-			healthcheck.LabelRequires, strings.Join(cycle, " requires "))))
+		return nil, inStack(spec, under("labels", about(healthcheck.LabelRequires, fault.Invalid("label %s: services would require each other: %s",
+			healthcheck.LabelRequires, strings.Join(cycle, " requires ")))))
 	}
 	for _, name := range all.requiredBy(spec.Name) {
 		why := "is a job"
@@ -135,9 +135,9 @@ func admitRequires(spec *swarm.ServiceSpec) error {
 		switch wrong := checkAfter(value); {
 		case !set:
 		case wrong != "":
-			return fault.Invalid("label %s %s", healthcheck.LabelRequires, wrong)
+			return errLabel(healthcheck.LabelRequires, "%s", wrong)
 		case hasJobMode(spec):
-			return fault.Invalid("label %s is not supported for jobs", healthcheck.LabelRequires)
+			return errLabel(healthcheck.LabelRequires, "is not supported for jobs")
 		}
 	}
 	return nil

@@ -16,8 +16,10 @@ import (
 
 	"satld/cluster/networkops"
 	"satld/healthcheck"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/model/guess"
 	"satld/internal/model/portaddr"
+	"satld/internal/model/refusal"
 	"satld/internal/util/escape"
 	"satld/internal/util/fault"
 	"satld/swarmspec"
@@ -151,10 +153,12 @@ func admitPlacement(spec *swarm.ServiceSpec) error {
 		// SwarmKit panics if only tasks have one, for their volume or platform.
 		spec.TaskTemplate.Placement = &swarm.Placement{}
 	}
-	if _, err := constraint.Parse(spec.TaskTemplate.Placement.Constraints); err != nil {
-		return fault.Invalid("invalid placement constraint: %v", err)
-	}
-	return nil
+	return checkEach(spec.TaskTemplate.Placement.Constraints, func(one string) error {
+		if _, err := constraint.Parse([]string{one}); err != nil {
+			return fault.Invalid("invalid placement constraint: %v", err)
+		}
+		return nil
+	})
 }
 
 func admitRestart(spec *swarm.ServiceSpec) error {
@@ -201,12 +205,22 @@ func admitOnHost(spec *swarm.ServiceSpec) error {
 	return checkOptions(c, h)
 }
 
+// unconvertible adds its key to an error of Docker's conversion, which has only a message.
+func unconvertible(spec *swarm.ServiceSpec, err error) error {
+	known := []swarm.RestartPolicyCondition{"", swarm.RestartPolicyConditionNone, swarm.RestartPolicyConditionOnFailure, swarm.RestartPolicyConditionAny}
+	p := spec.TaskTemplate.RestartPolicy
+	if p == nil || slices.Contains(known, p.Condition) || spec.Labels[dockerlabel.Stack] == "" {
+		return err
+	}
+	return refusal.Refusal{Kind: refusal.BadRestartCondition, Key: "deploy.restart_policy.condition", Value: string(p.Condition)}.Mark(err)
+}
+
 // storedSpec converts an admitted spec for the store, with the options of mounts that Docker's
 // conversion drops.
 func storedSpec(spec *swarm.ServiceSpec) (*api.ServiceSpec, error) {
 	out, err := convert.ServiceSpecToGRPC(*spec)
 	if err != nil {
-		return nil, fault.Invalid("%v", err)
+		return nil, unconvertible(spec, fault.Invalid("%v", err))
 	}
 	for i, m := range spec.TaskTemplate.ContainerSpec.Mounts {
 		stored := &out.Task.GetContainer().Mounts[i]

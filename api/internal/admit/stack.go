@@ -5,7 +5,6 @@ package admit
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"net/netip"
@@ -20,42 +19,12 @@ import (
 	"satld/cluster/objects"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/portaddr"
+	"satld/internal/model/refusal"
 	"satld/internal/model/remedy"
 	"satld/internal/model/replica"
 	"satld/internal/model/stacks"
 	"satld/internal/util/fault"
 )
-
-// keyError is an error about one key of a service in a Compose file.
-type keyError struct {
-	error
-	key string
-}
-
-func (e keyError) Unwrap() error { return e.error }
-
-// under returns err as an error about a key, unless it already has one. It returns nil if
-// err is nil.
-func under(key string, err error) error {
-	if err == nil || key == "" || errors.As(err, new(keyError)) {
-		return err
-	}
-	return keyError{err, key}
-}
-
-// inStack adds the place in the Compose file to an error about a service of a stack:
-// services.db.logging.
-func inStack(spec *swarm.ServiceSpec, err error) error {
-	stack := spec.Labels[dockerlabel.Stack]
-	if err == nil || stack == "" {
-		return err
-	}
-	place := "services." + strings.TrimPrefix(spec.Name, stack+"_")
-	if keyed := new(keyError); errors.As(err, keyed) {
-		place += "." + keyed.key
-	}
-	return fmt.Errorf("%s: %w", place, err)
-}
 
 // Request has services that are stored at once, and so can refer to each other.
 type Request struct {
@@ -137,7 +106,7 @@ func (r *Request) planNetworks() error {
 		}
 		stored, _, err := r.k.Network(&n)
 		if err != nil {
-			return fmt.Errorf("networks.%s: %w", strings.TrimPrefix(n.Name, n.Labels[dockerlabel.Stack]+"_"), err)
+			return refusal.Refusal{Key: "networks." + strings.TrimPrefix(n.Name, n.Labels[dockerlabel.Stack]+"_")}.Errorf("%w", err)
 		}
 		r.networks[n.Name] = stored
 	}
@@ -198,10 +167,16 @@ func claimPorts(taken portaddr.Claims[string], spec *api.ServiceSpec, all []swar
 		return fault.Invalid("%v", err)
 	}
 	for _, p := range spec.Endpoint.Ports {
-		if rival, found := taken.Rival(p); found {
-			step := cmp.Or(rival.Where(p), ". Choose another published port"+republish(request, p, freePort(p, taken, all)))
-			return fault.Invalid("port '%d' is already in use by service '%s'%s", p.PublishedPort, rival.Holder, step)
+		rival, found := taken.Rival(p)
+		if !found {
+			continue
 		}
+		where := rival.Where(p) // has its own next step
+		err := fault.Invalid("port '%d' is already in use by service '%s'%s", p.PublishedPort, rival.Holder, where)
+		if where == "" {
+			err = refusal.Advise(err, republish(request, p, freePort(p, taken, all)))
+		}
+		return about(fmt.Sprint(p.PublishedPort), err)
 	}
 	taken.Add(spec.Annotations.Name, spec.Endpoint.Ports...)
 	return nil
@@ -225,17 +200,18 @@ func freePort(p *api.PortConfig, taken portaddr.Claims[string], planned []swarm.
 	return 0
 }
 
-// republish returns the end of a sentence that asks to publish a port under another number.
+// republish returns the advice to publish a port under another number.
 // It has YAML only if PUBLISHED:TARGET says all about the port.
-func republish(spec *swarm.ServiceSpec, p *api.PortConfig, number uint32) string {
+func republish(spec *swarm.ServiceSpec, p *api.PortConfig, number uint32) remedy.Advice {
+	const choose = "Choose another published port"
 	everywhere := !slices.ContainsFunc(portaddr.Addrs(p.Name), netip.Addr.IsValid)
 	switch {
 	case number == 0:
-		return ""
+		return remedy.Say(choose + ".")
 	case !everywhere || p.Protocol != api.ProtocolTCP || p.PublishMode != api.PublishModeIngress:
-		return fmt.Sprintf(", such as %d", number)
+		return remedy.Sayf("%s, such as %d.", choose, number)
 	}
 	change := remedy.Retarget(uint16(p.TargetPort), []string{fmt.Sprintf("%d:%d", number, p.TargetPort)})
 	change.Replaces = []string{fmt.Sprintf("%d:%d", p.PublishedPort, p.TargetPort)}
-	return how(spec, change)
+	return askFor(spec, choose, change)
 }

@@ -130,18 +130,18 @@ const noSeccomp = "seccomp profiles (FreeBSD has no system call filter; a jail i
 func admitMounts(spec *swarm.ServiceSpec) error {
 	for _, m := range spec.TaskTemplate.ContainerSpec.Mounts {
 		if err := executor.CheckMount(m); err != nil {
-			return err
+			return about(m.Target, err)
 		}
 		if m.Type != mount.TypeVolume {
 			continue
 		}
 		if m.Source != "" && !isTemplate(m.Source) {
 			if err := volume.CheckName(m.Source); err != nil {
-				return err
+				return about(m.Target, err)
 			}
 		}
 		if err := admitVolumeOptions(m.VolumeOptions); err != nil {
-			return err
+			return about(m.Target, err)
 		}
 	}
 	return nil
@@ -206,10 +206,23 @@ func admitMemory(kind string, bytes int64) error {
 
 // admitLogDriver checks the log driver and its options.
 func admitLogDriver(spec *swarm.ServiceSpec) error {
-	if d := spec.TaskTemplate.LogDriver; d != nil {
-		return executor.CheckLogConfig(container.LogConfig{Type: d.Name, Config: d.Options})
+	d := spec.TaskTemplate.LogDriver
+	if d == nil {
+		return nil
 	}
-	return nil
+	err := executor.CheckLogConfig(container.LogConfig{Type: d.Name, Config: d.Options})
+	if err == nil {
+		return nil
+	}
+	if executor.CheckLogConfig(container.LogConfig{Type: d.Name}) != nil {
+		return about(d.Name, err)
+	}
+	for _, option := range slices.Sorted(maps.Keys(d.Options)) {
+		if executor.CheckLogConfig(container.LogConfig{Type: d.Name, Config: map[string]string{option: d.Options[option]}}) != nil {
+			return about(option, err)
+		}
+	}
+	return err
 }
 
 // admitFiles checks the targets of secrets and configs; the store checks that they

@@ -18,10 +18,10 @@ import (
 	"time"
 
 	dockerapi "github.com/docker/docker/api"
-	"github.com/docker/docker/api/types"
 	"github.com/docker/docker/api/types/versions"
 	"github.com/gorilla/mux"
 
+	"satld/internal/model/refusal"
 	"satld/internal/util/fault"
 )
 
@@ -205,7 +205,7 @@ const interrupted = "satld stops, or its node changes its role or address: the r
 func (rt Router) writeError(w *response, r *http.Request, err error) {
 	if r.Context().Err() != nil {
 		if !w.started { // net/http would send 200, and the client may still be there
-			writeMessage(w, http.StatusServiceUnavailable, interrupted)
+			writeError(w, http.StatusServiceUnavailable, refusal.Response{Message: interrupted})
 		}
 		return
 	}
@@ -233,7 +233,11 @@ func (rt Router) writeError(w *response, r *http.Request, err error) {
 		http.Error(w, fault.Text(err), status)
 		return
 	}
-	writeMessage(w, status, fault.Text(err))
+	body := refusal.Response{Message: fault.Text(err)}
+	if refused := refusal.Of(err); refused.Path() != "" {
+		body.Refusal = &refused
+	}
+	writeError(w, status, body)
 }
 
 func (rt Router) notFound(rw http.ResponseWriter, r *http.Request) {
@@ -241,14 +245,14 @@ func (rt Router) notFound(rw http.ResponseWriter, r *http.Request) {
 	rt.setHeaders(w.Header())
 	RespondBeforeBody(w)
 	defer DiscardBody(w, r)
-	writeMessage(w, http.StatusNotFound, "page not found")
+	writeError(w, http.StatusNotFound, refusal.Response{Message: "page not found"})
 }
 
-// writeMessage sends an error. Its length is in the headers: some clients take a chunked
+// writeError sends an error. Its length is in the headers: some clients take a chunked
 // response for a stream, and do not recognize the error.
-func writeMessage(w http.ResponseWriter, status int, text string) {
+func writeError(w http.ResponseWriter, status int, e refusal.Response) {
 	var body bytes.Buffer
-	_ = EncodeJSON(&body, &types.ErrorResponse{Message: text}) // cannot fail: it is a string
+	_ = EncodeJSON(&body, &e) // cannot fail: it has only strings
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Content-Length", strconv.Itoa(body.Len()))
 	w.WriteHeader(status)

@@ -9,6 +9,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"satld/internal/model/dockerlabel"
+	"satld/internal/model/refusal"
+	"satld/internal/model/remedy"
 )
 
 const (
@@ -190,15 +194,12 @@ func TestNextStepsOfRefusals(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const noPort = "services.web.labels: label satl.health.http.port is needed. Give satl.health.http a port:"
-	for refusal, want := range map[string]string{
-		noPort + " `services: {web: {labels: {a: b}}}`": "compose.yaml:6: " + noPort + "\n  services:\n    web:\n      labels:\n        a: b",
-		`service web: undefined secret "pw"`:            "file: ./pw.txt",
-		`service web: undefined network "back"`:         "\n  networks:\n    back: {}",
-	} {
-		if got := p.Locate(errors.New(refusal)).Error(); !strings.HasSuffix(got, want) {
-			t.Errorf("got  %s\nwant %s", got, want)
-		}
+	advice := remedy.For("shop_web", map[string]string{dockerlabel.Stack: "shop"}).Ask("Give it a port", remedy.ProbePort.To("80"))
+	noPort := refusal.Refusal{Service: "web", Key: "labels", Value: "satl.health.http"}.Errorf("label satl.health.http needs a port")
+	const want = "compose.yaml:6: services.web.labels: label satl.health.http needs a port. Give it a port in the Compose file:\n" +
+		"  services:\n    web:\n      labels:\n        satl.health.http.port: \"80\""
+	if got := p.Locate(refusal.Advise(noPort, advice)).Error(); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
 

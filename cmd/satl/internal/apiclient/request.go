@@ -18,10 +18,10 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
-	"github.com/docker/docker/api/types"
 	"github.com/docker/docker/client"
 
 	"satld/internal/model/oneoff"
+	"satld/internal/model/refusal"
 	"satld/internal/util/release"
 )
 
@@ -34,7 +34,7 @@ const maxResponse = 64 << 20
 // Call sends a request to satld's own API, at /satl/v1 + path, with in as its JSON
 // body, and decodes the response into out. Both may be nil. An io.Reader is sent as an
 // archive. If the daemon returns an error, Call returns its message, with the class
-// of errdefs for the statuses 404, 409 and 501.
+// of errdefs for the statuses 404, 409 and 501, and as a refusal.Error if it is about a part of a file.
 func Call(ctx context.Context, docker command.Cli, method, path string, in, out any) error {
 	return CallAPI(ctx, docker, method, ownAPI+path, in, out)
 }
@@ -137,7 +137,7 @@ func connectError(host string, err error) error {
 
 // responseError returns the error for a response with an error status.
 func responseError(status int, body []byte) error {
-	var e types.ErrorResponse
+	var e refusal.Response
 	if err := json.Unmarshal(body, &e); err != nil || e.Message == "" {
 		e.Message = strings.TrimSpace(http.StatusText(status) + " " + string(body))
 	}
@@ -145,7 +145,14 @@ func responseError(status int, body []byte) error {
 		return errdefs.ErrNotImplemented.WithMessage("the daemon does not support this command: it is an older satld, or not satld. " +
 			"Upgrade satld, or use the satl of its release: this one needs satld " + release.Previous + " or later")
 	}
-	message := "Error response from daemon: " + e.Message
+	err := withClass(status, "Error response from daemon: "+e.Message)
+	if e.Refusal != nil {
+		return e.Refusal.Mark(err)
+	}
+	return err
+}
+
+func withClass(status int, message string) error {
 	switch status {
 	case http.StatusNotFound:
 		return errdefs.ErrNotFound.WithMessage(message)

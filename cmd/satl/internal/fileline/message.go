@@ -9,7 +9,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"satld/internal/model/reason"
-	"satld/internal/model/remedy"
+	"satld/internal/model/refusal"
 )
 
 // located is an error that has all the lines that it can get.
@@ -51,8 +51,8 @@ func (f *Files) OfDeploy(err error) error {
 	if text == first {
 		return err
 	}
-	if len(remedy.Unfold(text)[0].YAML) > 0 {
-		text = strings.Join(remedy.Lines(text), "\n")
+	if r := refusal.Of(err); len(r.Advice.Lines()) > 1 { // its YAML gets a line for each key
+		text = strings.Replace(text, r.InlineAdvice(), strings.Join(r.Advice.Lines(), "\n"), 1)
 	}
 	return located{err, text + strings.TrimPrefix(err.Error(), first)}
 }
