@@ -21,12 +21,6 @@ type Stack struct {
 	Remove   []string `json:",omitempty"` // the services that the deploy removes first, by name
 }
 
-// StackWarnings is the response to POST /satl/v1/stacks/warnings, whose body is a Stack.
-type StackWarnings struct {
-	Warnings     []string          // about the services' specs, as a deploy would print them
-	Descriptions map[string]string `json:",omitempty"` // as in StackDeployed
-}
-
 // WarningHeader has a warning for the user in a response whose body is an archive.
 const WarningHeader = "Satl-Warning"
 

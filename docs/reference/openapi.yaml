@@ -1939,6 +1939,10 @@ components:
         Undo:
           type: string
           description: the ID of the deploy that undoes this one
+        WarningDetails:
+          type: array
+          description: WarningDetails has the same warnings as data, in the same order. Releases up to 0.7.0 leave it out.
+          items: {$ref: '#/components/schemas/Warning'}
         Warnings:
           anyOf: [{type: array, items: {type: string}}, {type: "null"}]
           description: about the services' specs, as a deploy would print them
@@ -3577,6 +3581,10 @@ components:
           type: object
           description: as in StackDeployed
           additionalProperties: {type: string}
+        WarningDetails:
+          type: array
+          description: WarningDetails has the same warnings as data, in the same order. Releases up to 0.7.0 leave it out.
+          items: {$ref: '#/components/schemas/Warning'}
         Warnings:
           anyOf: [{type: array, items: {type: string}}, {type: "null"}]
           description: about the services' specs, as a deploy would print them
@@ -4147,6 +4155,31 @@ components:
           type: string
         TaskID:
           type: string
+    Warning:
+      type: object
+      description: Warning is what the user should know about a request that satld accepts.
+      required: [Kind, Advice]
+      properties:
+        Advice:
+          anyOf: [{$ref: '#/components/schemas/Advice'}, {type: "null"}]
+          description: what is wrong, and what to do about it
+        Key:
+          type: string
+          description: of a Compose file, if the kind is ignored
+        Kind:
+          $ref: '#/components/schemas/WarningKind'
+        Service:
+          type: string
+    WarningKind:
+      type: string
+      description: |-
+        WarningKind says what a warning is about.
+
+        - `lasting`: a fact that holds as long as the service has its spec
+        - `ignored`: a setting that satld leaves out of the spec
+        - `change`: what this request changes, or lets go on
+        - `loss`: requests or files that this request costs the service
+      enum: [lasting, ignored, change, loss]
     Webhook:
       type: object
       description: Webhook is the body of PUT /satl/v1/notifications/webhook.

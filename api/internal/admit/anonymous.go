@@ -17,11 +17,11 @@ import (
 	"satld/cluster/objects"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/facts"
+	"satld/internal/model/remedy"
 	"satld/internal/model/replica"
 	"satld/internal/model/revision"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
-	"satld/internal/util/escape"
 	"satld/internal/util/fault"
 )
 
@@ -38,23 +38,24 @@ func anonymousVolumeWarnings(spec *swarm.ServiceSpec, ofImage map[string]struct{
 	return []string{fmt.Sprintf("service %s: each new task loses the files in %s: to keep them, mount a named volume there", spec.Name, strings.Join(d.Scratch, ", "))}
 }
 
-// keptWarnings tells the creator of a service that its replicas will keep unnamed volumes, which Swarm's do not. Without
+// keptWarning tells the creator of a service that its replicas will keep unnamed volumes, which Swarm's do not. Without
 // the image on this node, it knows only those of the spec.
-func (c *Change) keptWarnings() []string {
+func (c *Change) keptWarning() remedy.Advice {
 	hold, held := c.traitsOf(c.Next, c.withImageVolumes(c.Next, traits.Seen{})).Held(traits.WritesUnnamed)
 	if !held {
 		return nil
 	}
-	return escape.Lines([]string{fmt.Sprintf("service %s keeps %s, so each replica stays on its node, and updates stop it first. %s",
-		c.spec.Name, hold.Name, noDataAdvice(c.Next))})
+	text := fmt.Sprintf("service %s keeps %s, so each replica stays on its node, and updates stop it first. %s",
+		c.spec.Name, hold.Name, noDataAdvice(c.Next))
+	return ask(c.spec, text, startFirst)
 }
 
-// noDataAdvice says how a service ceases to keep its unnamed volumes.
+// noDataAdvice says how a service ceases to keep its unnamed volumes. It leads up to the change startFirst.
 func noDataAdvice(spec *api.ServiceSpec) string {
 	if labels := spec.Annotations.Labels; !replica.In(labels).IsGiven() && !facts.OfCompose(labels) {
-		return "If it keeps no data there, set start-first" + howFor(spec, startFirst)
+		return "If it keeps no data there, set start-first"
 	}
-	return "If it keeps no data there, deploy once with --renew-anon-volumes, and set start-first" + howFor(spec, startFirst)
+	return "If it keeps no data there, deploy once with --renew-anon-volumes, and set start-first"
 }
 
 // unnamedWarnings says what an update means for the unnamed volumes that a service keeps. Next is nil for a removal.
@@ -70,19 +71,19 @@ func (c *Change) unnamedWarnings() (warnings []string) {
 	}
 	warnings = c.leftBehindWarnings(next, ofReplicas)
 	if c.returnsToUnnamed() {
-		warnings = append(warnings, fmt.Sprintf("WARNING: the next tasks of service %s get the unnamed volumes that it has left behind, with their old files: "+
+		warnings = append(warnings, fmt.Sprintf("the next tasks of service %s get the unnamed volumes that it has left behind, with their old files: "+
 			"if it must not have these, find the volumes with `satl volume ls`, and remove them", name))
 	}
 	if len(ofReplicas) > 1 && sharesInstead(next, ofReplicas[0]) {
-		warnings = append(warnings, fmt.Sprintf("WARNING: each replica of service %s has data of its own, but they would share the new mount: "+
+		warnings = append(warnings, fmt.Sprintf("each replica of service %s has data of its own, but they would share the new mount: "+
 			"to keep them apart, put {{.Task.Slot}} into the name of its source", name))
 	}
 	if traits.OfService(next).Order != traits.ChosenStartFirst {
 		return warnings
 	}
 	if hold, held := c.traitsAfter().Held(traits.WritesUnnamed); held {
-		warnings = append(warnings, escape.Line(fmt.Sprintf("WARNING: service %s keeps its data in %s, so updates stop it first in spite of start-first: %s",
-			name, hold.Name, giveUpUnnamed)))
+		warnings = append(warnings, fmt.Sprintf("service %s keeps its data in %s, so updates stop it first in spite of start-first: %s",
+			name, hold.Name, giveUpUnnamed))
 	}
 	return warnings
 }
@@ -138,11 +139,11 @@ func (c *Change) leftBehindWarnings(next *api.ServiceSpec, ofReplicas []replica.
 	current := &c.Current.Spec
 	for _, unnamed := range ofReplicas {
 		for _, data := range leftBehind(current, next, c.withImageVolumes(cmp.Or(next, current), traits.Seen{Unnamed: unnamed})) {
-			warnings = append(warnings, fmt.Sprintf("WARNING: service %s leaves its data in %s behind: a rollback returns to it, "+
+			warnings = append(warnings, fmt.Sprintf("service %s leaves its data in %s behind: a rollback returns to it, "+
 				"and `satl volume clone %s NAME` copies it to a named volume", current.Annotations.Name, data, data.Mount.Source))
 		}
 	}
-	return escape.Lines(warnings)
+	return warnings
 }
 
 func leftBehind(current, next *api.ServiceSpec, seen traits.Seen) []traits.Data {
@@ -166,15 +167,15 @@ func renewalWarnings(current, next *api.ServiceSpec, ofReplicas []replica.Volume
 	name, id := current.Annotations.Name, replica.In(current.Annotations.Labels)
 	for _, unnamed := range ofReplicas {
 		for _, target := range slices.Sorted(maps.Keys(unnamed)) {
-			warnings = append(warnings, fmt.Sprintf("WARNING: service %s gets an empty volume at %s: `satl volume clone %s NAME` copies its former data to a named volume",
+			warnings = append(warnings, fmt.Sprintf("service %s gets an empty volume at %s: `satl volume clone %s NAME` copies its former data to a named volume",
 				name, target, unnamed[target]))
 		}
 	}
 	if data, writes := traits.OfService(next).Written(); writes && id != "" && next.Task.GetContainer().Hostname == "" {
-		warnings = append(warnings, fmt.Sprintf("WARNING: service %s gets a new hostname: if the data in %s is stored under the hostname, as RabbitMQ's is, "+
+		warnings = append(warnings, fmt.Sprintf("service %s gets a new hostname: if the data in %s is stored under the hostname, as RabbitMQ's is, "+
 			"add `hostname: %s` to the service", name, data, id))
 	}
-	return escape.Lines(warnings)
+	return warnings
 }
 
 const giveUpUnnamed = "if you do not need these files, mount a tmpfs there, or run `satl compose up --renew-anon-volumes`"

@@ -8,6 +8,7 @@ import (
 
 	"github.com/docker/docker/api/types/swarm"
 
+	"satld/internal/model/remedy"
 	"satld/internal/model/restart"
 	"satld/internal/util/fault"
 )
@@ -51,15 +52,14 @@ func RestartDelay(spec *swarm.ServiceSpec) time.Duration {
 }
 
 // backoffWarning warns if the growing delays before the last attempt do not fit into the budget's window.
-func backoffWarning(spec *swarm.ServiceSpec, attempts uint64, window time.Duration) string {
+func backoffWarning(spec *swarm.ServiceSpec, attempts uint64, window time.Duration) remedy.Advice {
 	backoff, first := restart.BackoffOf(spec.Labels), RestartDelay(spec)
 	var sum time.Duration
 	for failures := range attempts {
 		sum += backoff.Delay(first, failures)
 	}
 	if window > sum {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("service %s: restart window %v is not longer than the %v that %d attempts take with %s: %s",
-		spec.Name, window, sum, attempts, restart.LabelMaxDelay, windowAdvice(spec))
+	return windowAdvice(spec, window, fmt.Sprintf("the %v that %d attempts take with %s", sum, attempts, restart.LabelMaxDelay))
 }

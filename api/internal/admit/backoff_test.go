@@ -37,7 +37,7 @@ func TestBackoff(t *testing.T) {
 		if (err != nil) != (c.refusal != "") || err != nil && (!errdefs.IsInvalidArgument(err) || !strings.Contains(err.Error(), c.refusal)) {
 			t.Errorf("%s: got %v, want %q", text, err, c.refusal)
 		}
-		if got := windowWarning(&spec); (got != "") != (c.warning != "") || !strings.Contains(got, c.warning) {
+		if got := windowWarning(&spec).String(); (got != "") != (c.warning != "") || !strings.Contains(got, c.warning) {
 			t.Errorf("%s: warns %q, want %q", text, got, c.warning)
 		}
 	}

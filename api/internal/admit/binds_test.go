@@ -17,7 +17,7 @@ func TestUpdateOrderWithBindMounts(t *testing.T) {
 			t.Errorf("%s without an order: its tasks overlap: %t", source, overlaps)
 		}
 		spec.UpdateConfig = &swarm.UpdateConfig{Order: swarm.UpdateOrderStartFirst}
-		if warning := sharedVolumeWarning(spec); (warning != "") != data {
+		if warning := sharedVolumeWarning(spec).String(); (warning != "") != data {
 			t.Errorf("%s with start-first: %q", source, warning)
 		}
 	}

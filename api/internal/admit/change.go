@@ -12,7 +12,6 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
-	"satld/internal/util/escape"
 	"satld/internal/util/fault"
 )
 
@@ -84,8 +83,10 @@ func (c *Change) admit(ctx context.Context) error {
 	return nil
 }
 
-func (c *Change) warn(warnings ...[]string) {
-	c.Warnings = append(c.Warnings, slices.Concat(warnings...)...)
+func (c *Change) warn(warnings Warnings) { c.Warnings = append(c.Warnings, warnings...) }
+
+func (c *Change) say(kind satl.WarningKind, texts ...string) {
+	c.warn(Say(kind, c.spec.Name, texts...))
 }
 
 // Complete fills in the defaults of a spec, and checks it by itself. That part of admission works on any node.
@@ -98,7 +99,7 @@ func (k *Checker) complete(ctx context.Context, spec *swarm.ServiceSpec, current
 	t.replaces = purpose.takesDefaults() && t.awaitsReplacement() && k.replacesTasks(ctx, *spec, current)
 	ofDefaults := t.apply()
 	result, err := Spec(spec, k.Images)
-	result.Warnings = append(result.Warnings, ofDefaults...)
+	result.Warnings = append(result.Warnings, advise(satl.WarningChange, spec.Name, ofDefaults)...)
 	return result, err
 }
 
@@ -114,7 +115,7 @@ func (c *Change) admitRelations() error {
 		return nil
 	}
 	warnings, err := c.k.dependents(c.request.stack.Services...).admit(c.spec)
-	c.warn(warnings)
+	c.say(satl.WarningLasting, warnings...)
 	return err
 }
 
@@ -154,29 +155,33 @@ func (c *Change) convert() (err error) {
 	}
 	c.releaseUnnamed()
 	warnings, err := checkDatabase(c.Current, c.Next)
-	c.warn(warnings)
+	c.say(satl.WarningChange, warnings...)
 	return inStack(c.spec, err)
 }
 
 // addWarnings adds the warnings that no check finds on its way.
 func (c *Change) addWarnings() {
-	c.warn(c.deviceWarnings(), c.k.probeProgramWarnings(c.spec, c.Probe))
+	c.say(satl.WarningLasting, c.deviceWarnings()...)
+	c.say(satl.WarningLasting, c.k.probeProgramWarnings(c.spec, c.Probe)...)
 	if c.onHost && c.Published != "" {
-		c.Warnings = append(c.Warnings, fmt.Sprintf("service %s: published ports are discarded when using host network mode", c.spec.Name))
+		c.say(satl.WarningLasting, fmt.Sprintf("service %s: published ports are discarded when using host network mode", c.spec.Name))
 	} else {
-		c.warn(c.k.portWarnings(c.Next, c.Current), escape.Lines(c.claimWarnings()))
+		c.say(satl.WarningChange, c.k.portWarnings(c.Next, c.Current)...)
+		c.say(satl.WarningLasting, c.claimWarnings()...)
 	}
-	c.warn(c.addressWarnings(), canaryWarnings(c.spec, c.onHost))
-	c.warn(c.encryptionWarnings(), escape.Lines(hostAccessWarnings(c.Current, c.Next)), majorityWarnings(c.Current, c.Next))
+	c.say(satl.WarningLasting, slices.Concat(c.addressWarnings(), canaryWarnings(c.spec, c.onHost), c.encryptionWarnings())...)
+	c.say(satl.WarningChange, slices.Concat(hostAccessWarnings(c.Current, c.Next), majorityWarnings(c.Current, c.Next))...)
 }
 
 // Effects returns warnings about what the change means for the requests and the data of the service.
-func (c *Change) Effects() []string {
+func (c *Change) Effects() Warnings {
+	name := c.spec.Name
 	if c.Current != nil {
-		return slices.Concat(c.gapWarnings(), c.unnamedWarnings(), c.hiddenFileWarnings())
+		ofFiles := slices.Concat(c.unnamedWarnings(), c.hiddenFileWarnings())
+		return append(advise(satl.WarningLoss, name, c.gapWarning()), Say(satl.WarningLoss, name, ofFiles...)...)
 	}
 	if c.request.isDeploy {
 		return nil // the description says what the service keeps
 	}
-	return c.keptWarnings()
+	return advise(satl.WarningChange, name, c.keptWarning())
 }

@@ -19,7 +19,6 @@ import (
 	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
-	"satld/internal/util/escape"
 	"satld/swarmspec"
 )
 
@@ -119,7 +118,7 @@ func (t derivation) wasFull() bool { return policy.Of(t.storedLabels()).Level ==
 
 // apply finds the policy of a service, and writes it into the spec that is about to be stored. Declare is its
 // inverse. It also settles the service's facts.Record.
-func (t derivation) apply() (warnings []string) {
+func (t derivation) apply() (warning remedy.Advice) {
 	if t.TaskTemplate.ContainerSpec == nil {
 		return nil // admitRuntime refuses it
 	}
@@ -151,34 +150,34 @@ func (t derivation) apply() (warnings []string) {
 		return t.newLevel(level)
 	}
 	if t.current == nil && mixed && cmp.Or(t.Labels[policy.Label], t.cluster[policy.Label]) == "" {
-		return []string{escape.Line(fmt.Sprintf("service %s gets the defaults of release 0.7.0, because manager %s runs that release", t.Name, t.oldManager))}
+		return remedy.Sayf("service %s gets the defaults of release 0.7.0, because manager %s runs that release", t.Name, t.oldManager)
 	}
 	return t.newOrder(record, derives)
 }
 
 // newLevel tells the user that an existing service has got other defaults.
-func (t derivation) newLevel(level policy.Level) []string {
+func (t derivation) newLevel(level policy.Level) remedy.Advice {
 	if level == policy.Specification {
-		return []string{fmt.Sprintf("service %s now has Swarm's defaults for updates, because the cluster has the preset none", t.Name)}
+		return remedy.Sayf("service %s now has Swarm's defaults for updates, because the cluster has the preset none", t.Name)
 	}
 	what := "an update starts the new task first where two may overlap, and rolls back if it fails"
 	if level == policy.Full {
 		what += ", and the probe tells a busy or recovering task from a broken one"
 	}
-	return []string{fmt.Sprintf("service %s now has satld's defaults for what you have left unset: %s. To keep the earlier behaviour, turn them off%s",
-		t.Name, what, how(t.ServiceSpec, remedy.Policy.To(policy.None)))}
+	text := fmt.Sprintf("service %s now has satld's defaults for what you have left unset: %s. To keep the earlier behaviour, turn them off", t.Name, what)
+	return ask(t.ServiceSpec, text, remedy.Policy.To(policy.None))
 }
 
 // newOrder tells the user that satld has changed an order that it had chosen.
-func (t derivation) newOrder(record facts.Record, derives policy.Settings) []string {
+func (t derivation) newOrder(record facts.Record, derives policy.Settings) remedy.Advice {
 	switch before := t.storedLabels(); {
 	case derives == 0:
 	case policy.Of(before).Derived.Has(policy.UpdateOrder) && record.Unset.Has(policy.UpdateOrder):
-		return []string{fmt.Sprintf("service %s: satld changes its order to stop-first, because two of its tasks may now conflict: "+
-			"if they do not, set start-first again%s", t.Name, how(t.ServiceSpec, startFirst))}
+		return ask(t.ServiceSpec, "service "+t.Name+": satld changes its order to stop-first, because two of its tasks may now conflict: "+
+			"if they do not, set start-first again", startFirst)
 	case facts.Unset(before).Has(policy.UpdateOrder) && record.Filled.Has(policy.UpdateOrder):
-		return []string{fmt.Sprintf("service %s: satld changes its order to start-first: "+
-			"if two of its tasks must never run at once, set stop-first%s", t.Name, how(t.ServiceSpec, stopFirst))}
+		return ask(t.ServiceSpec, "service "+t.Name+": satld changes its order to start-first: "+
+			"if two of its tasks must never run at once, set stop-first", stopFirst)
 	}
 	return nil
 }

@@ -120,9 +120,9 @@ func TestPresetFollowsUpdates(t *testing.T) {
 
 func TestPresetSaysWhenItDropsStartFirst(t *testing.T) {
 	service, shown := storeWithPreset(t, presetSpec(t, presetProbe, ""), nil, production)
-	warnings := derivation{ServiceSpec: shown, current: service, onHost: true}.apply()
-	if len(warnings) != 1 || !strings.Contains(warnings[0], "changes its order to stop-first") {
-		t.Errorf("warnings %q", warnings)
+	warning := derivation{ServiceSpec: shown, current: service, onHost: true}.apply().String()
+	if !strings.Contains(warning, "changes its order to stop-first") {
+		t.Errorf("warning %q", warning)
 	}
 }
 
@@ -140,7 +140,7 @@ func TestPresetOfClusterRestartsNothing(t *testing.T) {
 
 func TestLongIntervalIsNoTimeToStart(t *testing.T) {
 	result, err := Spec(presetSpec(t, `"Healthcheck":{"Test":["CMD","true"],"Interval":60000000000,"Retries":3},`, ""), nil)
-	if err != nil || len(result.Warnings) != 1 || !strings.Contains(result.Warnings[0], "within 15s of its start, although Docker would allow 3m0s") {
+	if err != nil || len(result.Warnings) != 1 || !strings.Contains(result.Warnings[0].String(), "within 15s of its start, although Docker would allow 3m0s") {
 		t.Errorf("warnings %q, error %v", result.Warnings, err)
 	}
 }

@@ -93,7 +93,7 @@ func rollout(c **swarm.UpdateConfig) *swarm.UpdateConfig {
 func serviceLabel(name, value string) setting {
 	// A growing delay must not let failures leave the user's window before they reach the limit.
 	valid := func(s *swarm.ServiceSpec) bool {
-		return name != restart.LabelMaxDelay || admitBackoff(s) == nil && windowWarning(s) == ""
+		return name != restart.LabelMaxDelay || admitBackoff(s) == nil && windowWarning(s) == nil
 	}
 	return label(func(s *swarm.ServiceSpec) *map[string]string { return &s.Labels }, name, value, valid)
 }

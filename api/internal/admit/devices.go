@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"satld/internal/model/taskopts"
-	"satld/internal/util/escape"
 	"satld/jail"
 )
 
@@ -19,5 +18,5 @@ func (c *Change) deviceWarnings() (warnings []string) {
 				c.spec.Name, c.k.NodeName, d.PathOnHost))
 		}
 	}
-	return escape.Lines(warnings)
+	return warnings
 }

@@ -153,7 +153,7 @@ func TestStartFirstReturnsUnlessStopFirstWasChosen(t *testing.T) {
 		service, shown = storeWithPreset(t, shown, service, production)
 		shown.TaskTemplate.ContainerSpec.Mounts = nil
 		warnings := derivation{ServiceSpec: shown, current: service}.apply()
-		warned := strings.Contains(strings.Join(warnings, "\n"), "order to start-first")
+		warned := strings.Contains(warnings.String(), "order to start-first")
 		if want := chosen == ""; startsFirst(shown.UpdateConfig) != want || warned != want {
 			t.Errorf("chosen %q: order %s, warnings %q", chosen, shown.UpdateConfig.Order, warnings)
 		}

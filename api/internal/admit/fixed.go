@@ -16,6 +16,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/api/satl"
 	"satld/cluster/allocator"
 	"satld/cluster/networkops"
 	"satld/cluster/objects"
@@ -24,7 +25,6 @@ import (
 	"satld/internal/model/portaddr"
 	"satld/internal/model/taskopts"
 	"satld/internal/model/traits"
-	"satld/internal/util/escape"
 	"satld/internal/util/fault"
 	"satld/network"
 	"satld/swarmspec"
@@ -58,14 +58,13 @@ func (c *Change) admitAddresses() error {
 		if !at.settings.Range.IsValid() && at.DriverOpts[fixedaddr.OptionIPv4] == "" {
 			return inStack(spec, under("networks", needsAddress(at.settings, "give the service an "+fixedaddr.OptionIPv4)))
 		}
-		c.Warnings = append(c.Warnings, notGated(spec.Name, at.settings))
+		c.say(satl.WarningLasting, notGated(spec.Name, at.settings))
 		c.warn(dropPorts(spec, "clients reach all its ports at its own address in network "+at.settings.Name))
 	}
 	c.warn(internalPorts(spec, attachments))
 	if hold, fixed := traits.OfRequest(spec).Held(traits.FixedAddress); fixed && choosesStartFirst(spec) {
-		c.Warnings = append(c.Warnings, fmt.Sprintf("service %s: %s, so updates stop it first in spite of start-first", spec.Name, hold))
+		c.say(satl.WarningLasting, fmt.Sprintf("service %s: %s, so updates stop it first in spite of start-first", spec.Name, hold))
 	}
-	c.Warnings = escape.Lines(c.Warnings)
 	return nil
 }
 
@@ -93,7 +92,7 @@ func choosesStartFirst(spec *swarm.ServiceSpec) bool {
 }
 
 // dropUnusable removes the addresses that an overlay network derives from the IPv4 address.
-func dropUnusable(spec *swarm.ServiceSpec, at attachment) []string {
+func dropUnusable(spec *swarm.ServiceSpec, at attachment) Warnings {
 	if !swarmspec.IsOverlay(at.stored) {
 		return nil
 	}
@@ -110,21 +109,20 @@ func dropUnusable(spec *swarm.ServiceSpec, at attachment) []string {
 	return append(warnings, dropOption(spec, at, fixedaddr.OptionIPv6, why)...)
 }
 
-// dropOption removes a driver option if it is set, and keeps that visible in the status.
-func dropOption(spec *swarm.ServiceSpec, at attachment, option, why string) (warnings []string) {
+// dropOption removes a driver option if it is set.
+func dropOption(spec *swarm.ServiceSpec, at attachment, option, why string) Warnings {
 	if _, set := at.DriverOpts[option]; !set {
 		return nil
 	}
 	if delete(at.DriverOpts, option); len(at.DriverOpts) == 0 {
 		at.DriverOpts = nil
 	}
-	spec.Labels = taskopts.AddIgnored(spec.Labels, option)
-	return []string{fmt.Sprintf("service %s: %s has no effect: %s", spec.Name, option, why)}
+	return ignoreKey(spec, option, why)
 }
 
 // dropPorts removes published ports that cannot answer, so that nothing waits for them. On a LAN, answers would leave
 // there, and not through the node.
-func dropPorts(spec *swarm.ServiceSpec, why string) (warnings []string) {
+func dropPorts(spec *swarm.ServiceSpec, why string) Warnings {
 	if spec.EndpointSpec == nil || len(spec.EndpointSpec.Ports) == 0 {
 		return nil
 	}
@@ -132,8 +130,7 @@ func dropPorts(spec *swarm.ServiceSpec, why string) (warnings []string) {
 	spec.EndpointSpec.Ports = nil
 	keepProbePort(spec, port)
 	delete(spec.Labels, portaddr.Label)
-	spec.Labels = taskopts.AddIgnored(spec.Labels, "ports")
-	return []string{fmt.Sprintf("service %s: ports has no effect: %s", spec.Name, why)}
+	return ignoreKey(spec, "ports", why)
 }
 
 // keepProbePort names the port in the labels of an HTTP probe that took it from the service's ports.

@@ -12,12 +12,11 @@ import (
 	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
-	"satld/internal/util/escape"
 )
 
-// gapWarnings names the setting that avoids the gap, if an update stops the only task of a service first on a
+// gapWarning names the setting that avoids the gap, if an update stops the only task of a service first on a
 // guess: that it has no clients, or that its unnamed volumes have data.
-func (c *Change) gapWarnings() []string {
+func (c *Change) gapWarning() remedy.Advice {
 	next := c.Next
 	if !policy.Of(next.Annotations.Labels).Derived.Has(policy.UpdateOrder) {
 		return nil
@@ -31,21 +30,17 @@ func (c *Change) gapWarnings() []string {
 	switch hold, held := d.Held(traits.WritesUnnamed); {
 	case d.NoClients == traits.NoDependent:
 		why = "It publishes no port, and no service depends on it, so it may be a worker that must not run twice. " +
-			"If two copies may run at once, set start-first" + howFor(next, startFirst)
+			"If two copies may run at once, set start-first"
 	case held && len(seen.Unnamed) > 0:
-		why = escape.Line("It may keep data in " + hold.Name + ". " + noDataAdvice(c.identified()))
+		why = "It may keep data in " + hold.Name + ". " + noDataAdvice(c.identified())
 	default:
 		return nil
 	}
 	if preview, err := c.Preview(); err != nil || !preview.Restarts { // the write reports the error
 		return nil
 	}
-	return []string{fmt.Sprintf("WARNING: service %s has one task, which this update stops first, so any request to it fails until the new one serves. %s",
-		next.Annotations.Name, why)}
-}
-
-func howFor(spec *api.ServiceSpec, change remedy.Change) string {
-	return remedy.For(spec.Annotations.Name, spec.Annotations.Labels).How(change)
+	text := fmt.Sprintf("service %s has one task, which this update stops first, so any request to it fails until the new one serves. %s", c.spec.Name, why)
+	return ask(c.spec, text, startFirst)
 }
 
 func (c *Change) runningTasks() (n int) {

@@ -15,7 +15,6 @@ import (
 	"satld/internal/model/facts"
 	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
-	"satld/internal/util/escape"
 )
 
 // hiddenFileWarnings names the volumes in a service's working directory that hide files which its new image adds or changes.
@@ -42,12 +41,12 @@ func (c *Change) hiddenFileWarnings() (warnings []string) {
 		}
 		file, err := newFiles.FirstNew(oldFiles, target)
 		if err != nil {
-			warnings = append(warnings, fmt.Sprintf("WARNING: service %s: cannot check whether volume %s hides new files of its image: %v", c.spec.Name, m.Source, err))
+			warnings = append(warnings, fmt.Sprintf("service %s: cannot check whether volume %s hides new files of its image: %v", c.spec.Name, m.Source, err))
 		} else if file != "" {
 			warnings = append(warnings, hiddenFileWarning(c.Next, m, file))
 		}
 	}
-	return escape.Lines(warnings)
+	return warnings
 }
 
 // hiddenByUnnamed is hiddenFileWarnings for the unnamed volumes of a Compose service. Only their nodes know whether they have
@@ -62,9 +61,9 @@ func (c *Change) hiddenByUnnamed(newFiles, oldFiles fstree.Stack) (warnings []st
 		}
 		file, err := newFiles.FirstNew(oldFiles, data.Mount.Target)
 		if err != nil {
-			warnings = append(warnings, fmt.Sprintf("WARNING: service %s: cannot check whether %s hides new files of its image: %v", c.spec.Name, data, err))
+			warnings = append(warnings, fmt.Sprintf("service %s: cannot check whether %s hides new files of its image: %v", c.spec.Name, data, err))
 		} else if file != "" {
-			warnings = append(warnings, fmt.Sprintf("WARNING: if service %s has written to %s, it does not get the new %s of its image. "+
+			warnings = append(warnings, fmt.Sprintf("if service %s has written to %s, it does not get the new %s of its image. "+
 				"To start with the image's files and without the written ones, deploy with --renew-anon-volumes", c.spec.Name, data, file))
 		}
 	}
@@ -85,7 +84,7 @@ func hiddenFileWarning(spec *api.ServiceSpec, m api.Mount, file string) string {
 	}
 	name := spec.Annotations.Name
 	copyFiles := remedy.Command("run", "--rm", "-u", "0", "-v", m.Source+":"+volume, "--entrypoint", "cp", spec.Task.GetContainer().Image, "-a", path.Clean(m.Target)+"/.", to)
-	return fmt.Sprintf("WARNING: service %s does not get the new %s of its image, because volume %s keeps its earlier files. "+
+	return fmt.Sprintf("service %s does not get the new %s of its image, because volume %s keeps its earlier files. "+
 		"To copy the image's files over those of the same name, run %s on the volume's node, and then %s",
 		name, file, m.Source, copyFiles, remedy.For(name, spec.Annotations.Labels).Restart())
 }

@@ -23,24 +23,28 @@ import (
 // jailAnnotation is the prefix of the labels in which the images of daemonless name their needs, as "required" or "true".
 const jailAnnotation = "org.freebsd.jail."
 
-// probeHint returns what the warning about a missing probe continues with if it can name one, else "".
-func probeHint(spec *swarm.ServiceSpec, image v1.Config) string {
+// noProbeWarning warns about a service that publishes ports and has no probe. It suggests one if it can.
+func noProbeWarning(spec *swarm.ServiceSpec, published string, image v1.Config) remedy.Advice {
+	text := healthcheck.NoProbeWarning(spec.Name, published)
 	if hint := probeSpec(spec).InheritHint(image.Healthcheck); hint != "" {
-		return hint + how(spec, remedy.ProbeInherit.On())
+		return ask(spec, text+hint, remedy.ProbeInherit.On())
 	}
-	probe := labelProbe(image.Labels[advisory.Label])
-	if probe == nil {
-		return portHint(spec)
+	if probe := labelProbe(image.Labels[advisory.Label]); probe != nil {
+		text += "; its image's label " + advisory.Label
+		if policy.Of(spec.Labels).Probe.ImageLabel && probeSpec(spec).UsesImageCommand() {
+			return ask(spec, text+" feeds only the status and updates, and suggests this probe for the traffic", probe...)
+		}
+		return ask(spec, text+" suggests this probe", probe...)
 	}
-	if policy.Of(spec.Labels).Probe.ImageLabel && probeSpec(spec).UsesImageCommand() {
-		return fmt.Sprintf("; its image's label %s feeds only the status and updates, and suggests this probe for the traffic%s", advisory.Label, how(spec, probe...))
+	if port, found := portToProbe(spec); found {
+		return ask(spec, text+"; add a probe", remedy.ProbeTCP.To(fmt.Sprint(port)))
 	}
-	return fmt.Sprintf("; its image's label %s suggests this probe%s", advisory.Label, how(spec, probe...))
+	return remedy.Say(text)
 }
 
-// portHint suggests a probe of the first port to a service from a file, unless the file has said something about probes.
+// portToProbe returns the first TCP port of a service from a file, unless the file has said something about probes.
 // Other services keep the warning in the words that their clients may know.
-func portHint(spec *swarm.ServiceSpec) string {
+func portToProbe(spec *swarm.ServiceSpec) (port uint32, found bool) {
 	c := spec.TaskTemplate.ContainerSpec
 	disabled := c.Healthcheck != nil && len(c.Healthcheck.Test) > 0
 	for name := range c.Labels {
@@ -49,9 +53,9 @@ func portHint(spec *swarm.ServiceSpec) string {
 	ports := publishedPorts(spec)
 	i := slices.IndexFunc(ports, func(p healthcheck.PublishedPort) bool { return p.Proto == "" || p.Proto == "tcp" })
 	if spec.Labels[dockerlabel.Stack] == "" || disabled || i < 0 {
-		return ""
+		return 0, false
 	}
-	return "; add a probe" + how(spec, remedy.ProbeTCP.To(fmt.Sprint(ports[i].Target)))
+	return ports[i].Target, true
 }
 
 // labelProbe returns the probe for a value of advisory.Label, or nil if there is none.

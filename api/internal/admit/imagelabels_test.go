@@ -18,8 +18,7 @@ func TestProbeFlags(t *testing.T) {
 
 		"": "", "${ENDPOINT}": "", "http://example.com/": "", "http://localhost:x/": "", "http://localhost/it's": "", "tcp://localhost:1": "",
 	} {
-		command := remedy.For("web", nil).How(labelProbe(value)...)
-		if got := strings.TrimSpace(strings.TrimSuffix(strings.TrimPrefix(command, ": `satl service update"), " web`")); got != want {
+		if got := strings.Trim(remedy.Shell(remedy.For("web", nil).Edit(labelProbe(value)...).Flags...), "`"); got != want {
 			t.Errorf("%q: got %q, want %q", value, got, want)
 		}
 	}

@@ -42,15 +42,16 @@ func withImage(spec *swarm.ServiceSpec, image *v1.HealthConfig, assumed healthch
 	return probe
 }
 
-// nothingInheritedWarnings warns if a Compose file relies on the HEALTHCHECK of an image that has none.
+// nothingInheritedWarning warns if a Compose file relies on the HEALTHCHECK of an image that has none.
 // `satl compose` sets this value of the label for a healthcheck without a test, and for the condition service_healthy.
-func nothingInheritedWarnings(spec *swarm.ServiceSpec, probe healthcheck.Policy, exposed map[string]struct{}) []string {
+func nothingInheritedWarning(spec *swarm.ServiceSpec, probe healthcheck.Policy, exposed map[string]struct{}) remedy.Advice {
 	if probe.Probed || spec.Labels[dockerlabel.Stack] == "" || spec.TaskTemplate.ContainerSpec.Labels[healthcheck.LabelInherit] != "docker" {
 		return nil
 	}
-	step := "give it a healthcheck with a test"
+	text := fmt.Sprintf("service %s has no probe, and its image has no HEALTHCHECK, so the condition service_healthy waits only until it runs: "+
+		"give it a healthcheck with a test", spec.Name)
 	if _, known := exposed[likelyPort(exposed)+"/tcp"]; known {
-		step += ", or probe its port" + how(spec, remedy.ProbeTCP.To(likelyPort(exposed)))
+		return ask(spec, text+", or probe its port", remedy.ProbeTCP.To(likelyPort(exposed)))
 	}
-	return []string{fmt.Sprintf("service %s has no probe, and its image has no HEALTHCHECK, so the condition service_healthy waits only until it runs: %s", spec.Name, step)}
+	return remedy.Say(text)
 }

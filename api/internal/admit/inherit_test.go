@@ -46,7 +46,7 @@ func TestImageHealthcheck(t *testing.T) {
 			EndpointSpec: &swarm.EndpointSpec{Ports: []swarm.PortConfig{{TargetPort: 80}}},
 		}
 		a, err := Spec(spec, images)
-		warnings := strings.Join(a.Warnings, "\n")
+		warnings := strings.Join(a.Warnings.Lines(), "\n")
 		if err != nil || a.Probe.Settings.Interval != c.interval || !strings.HasSuffix(warnings, c.warning) || (warnings == "") != (c.warning == "") {
 			t.Errorf("%+v: interval %v, warnings %q, error %v", c, a.Probe.Settings.Interval, warnings, err)
 		}

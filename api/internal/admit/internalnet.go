@@ -9,6 +9,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/api/types/swarm"
 
+	"satld/api/satl"
 	"satld/executor"
 	"satld/internal/model/facts"
 )
@@ -16,7 +17,7 @@ import (
 // internalPorts applies Docker's rules to the ports of a service whose networks are all internal. Compose publishes
 // none of them, and neither does Swarm in mode host. But a port in mode ingress adds the ingress network, which is
 // not internal, and then all ports answer.
-func internalPorts(spec *swarm.ServiceSpec, attachments []attachment) (warnings []string) {
+func internalPorts(spec *swarm.ServiceSpec, attachments []attachment) Warnings {
 	hasWayOut := func(at attachment) bool { return !at.stored.Spec.Internal }
 	allKnown := len(attachments) == len(spec.TaskTemplate.Networks)
 	if len(attachments) == 0 || !allKnown || slices.ContainsFunc(attachments, hasWayOut) || spec.EndpointSpec == nil {
@@ -24,8 +25,8 @@ func internalPorts(spec *swarm.ServiceSpec, attachments []attachment) (warnings 
 	}
 	usesIngress := slices.ContainsFunc(spec.EndpointSpec.Ports, func(p swarm.PortConfig) bool { return p.PublishMode != swarm.PortConfigPublishModeHost })
 	if usesIngress && !facts.OfCompose(spec.Labels) {
-		return []string{fmt.Sprintf("service %s: although all its networks are internal, its published ports answer other hosts and give it a route out, "+
-			"as in Docker Swarm: remove the ports to close it", spec.Name)}
+		return Say(satl.WarningLasting, spec.Name, fmt.Sprintf("service %s: although all its networks are internal, its published ports answer other hosts and give it a route out, "+
+			"as in Docker Swarm: remove the ports to close it", spec.Name))
 	}
 	return dropPorts(spec, "all its networks are internal, so no port is published, as in Docker; to publish them, also put it into a network that is not internal")
 }

@@ -57,7 +57,7 @@ func TestWarningsOfAMissingProbe(t *testing.T) {
 		"": inShop(map[string]string{"satl.health.tcp": "80"}, 8080),
 	} {
 		a, err := Spec(spec, healthchecks{"plain": nil})
-		if got := strings.Join(a.Warnings, "\n"); err != nil || !strings.Contains(got, want) || want == "" && got != "" {
+		if got := strings.Join(a.Warnings.Lines(), "\n"); err != nil || !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("got  %s, %v\nwant %s", got, err, want)
 		}
 	}

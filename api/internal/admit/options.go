@@ -4,7 +4,6 @@ package admit
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"path"
 	"reflect"
@@ -29,7 +28,7 @@ var securityOptions = []string{"apparmor", "label", "no-new-privileges", "seccom
 // admitOptions gives the options in taskopts.Label the checks of `docker run`. It drops those that this system lacks, and
 // lists them in taskopts.LabelIgnored: a Compose file that was written for another system must still deploy. It refuses
 // them if they would confine the task in Docker.
-func admitOptions(spec *swarm.ServiceSpec) (warnings []string, err error) {
+func admitOptions(spec *swarm.ServiceSpec) (warnings Warnings, err error) {
 	labels := spec.TaskTemplate.ContainerSpec.Labels
 	if _, set := labels[taskopts.Label]; !set {
 		return nil, nil
@@ -42,8 +41,7 @@ func admitOptions(spec *swarm.ServiceSpec) (warnings []string, err error) {
 		asked.CgroupParent = path.Join("/", asked.CgroupParent)
 	}
 	ignore := func(key string, problem error) {
-		warnings = append(warnings, fmt.Sprintf("service %s: %s has no effect: %v", spec.Name, key, problem))
-		spec.Labels = taskopts.AddIgnored(spec.Labels, key)
+		warnings = append(warnings, ignoreKey(spec, key, problem.Error())...)
 	}
 	sysctls := spec.TaskTemplate.ContainerSpec.Sysctls
 	for _, name := range slices.Sorted(maps.Keys(sysctls)) {

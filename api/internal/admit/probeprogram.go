@@ -20,7 +20,6 @@ import (
 	"satld/internal/host/mounttable"
 	"satld/internal/host/program"
 	"satld/internal/model/taskopts"
-	"satld/internal/util/escape"
 )
 
 // probeProgramWarnings warns about the commands of probes that the image cannot run. It is no error, because an
@@ -52,7 +51,7 @@ func (k *Checker) probeProgramWarnings(spec *swarm.ServiceSpec, probe healthchec
 		}
 		warnings = append(warnings, fmt.Sprintf("service %s: its %s cannot run unless the entrypoint provides for it: %s. %s", spec.Name, kind, cause, remedy))
 	}
-	return escape.Lines(warnings)
+	return warnings
 }
 
 // futureTask returns where a task's commands are going to run. known is false if this node cannot tell.

@@ -29,7 +29,7 @@ func TestRebalanceWarning(t *testing.T) {
 	} {
 		spec := &swarm.ServiceSpec{UpdateConfig: c.update, Mode: swarm.ServiceMode{Replicated: &swarm.ReplicatedService{Replicas: &c.replicas}}}
 		spec.Labels, spec.TaskTemplate.ContainerSpec = map[string]string{orchestrator.LabelRebalance: c.label}, &swarm.ContainerSpec{}
-		warnings := specWarnings(spec, healthcheck.Policy{})
+		warnings := specWarnings(spec, healthcheck.Policy{}).Lines()
 		if got := strings.Contains(strings.Join(warnings, "\n"), "does not move it"); got != c.warns {
 			t.Errorf("%s: warnings %q", name, warnings)
 		}

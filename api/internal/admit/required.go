@@ -14,6 +14,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/depends"
 	"satld/internal/model/dockerlabel"
+	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
 	"satld/swarmspec"
@@ -144,11 +145,11 @@ func admitRequires(spec *swarm.ServiceSpec) error {
 }
 
 // returnWarning warns if a withdrawn task is always replaced at once, so that it cannot return.
-func returnWarning(spec *swarm.ServiceSpec, s healthcheck.Settings) string {
+func returnWarning(spec *swarm.ServiceSpec, s healthcheck.Settings) remedy.Advice {
 	if s.ReturnAfter < 2 || s.Action != healthcheck.Replace || s.ReplaceAfter != 0 ||
 		spec.Labels[healthcheck.LabelReplaceParallelism] != "" || len(dependentOf(spec).required) > 0 {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("service %s: label satl.health.return-after has no effect, because an unhealthy task is replaced at once: "+
+	return remedy.Sayf("service %s: label satl.health.return-after has no effect, because an unhealthy task is replaced at once: "+
 		"set satl.health.replace-after, or satl.health.action=unroute", spec.Name)
 }

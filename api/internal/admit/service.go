@@ -14,13 +14,14 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/constraint"
 
+	"satld/api/satl"
 	"satld/cluster/networkops"
 	"satld/healthcheck"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/guess"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/refusal"
-	"satld/internal/util/escape"
+	"satld/internal/model/remedy"
 	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
@@ -36,7 +37,7 @@ func taskNetworks(spec *swarm.ServiceSpec) []swarm.NetworkAttachmentConfig {
 
 // Result is the result of checking a service spec.
 type Result struct {
-	Warnings  []string
+	Warnings  Warnings
 	Applied   string // probe defaults for published services that were written into the spec
 	Published string // "8080->80/tcp", for the log line
 
@@ -68,7 +69,7 @@ func Spec(spec *swarm.ServiceSpec, images Images) (Result, error) {
 		return Result{}, inStack(spec, err)
 	}
 	a, err := admitHealth(spec, images)
-	a.Warnings = escape.Lines(slices.Concat(serviceLabelWarnings(spec), dropped, a.Warnings))
+	a.Warnings = slices.Concat(Say(satl.WarningLasting, spec.Name, serviceLabelWarnings(spec)...), dropped, a.Warnings)
 	return a, inStack(spec, under("healthcheck", err))
 }
 
@@ -87,20 +88,25 @@ func admitHealth(spec *swarm.ServiceSpec, images Images) (Result, error) {
 	if err != nil {
 		return Result{}, probeError(spec, err, image.ExposedPorts)
 	}
+	var missing remedy.Advice
 	if inherits := probeSpec(spec).Inherits(); inherits && known {
 		probe = withImage(spec, image.Healthcheck, probe)
-		probe.Warnings = append(probe.Warnings, nothingInheritedWarnings(spec, probe, image.ExposedPorts)...)
+		missing = nothingInheritedWarning(spec, probe, image.ExposedPorts)
 	} else {
 		a.Assumed = inherits
 	}
-	a.Probe, a.Warnings = probe, probe.Warnings
+	var unprobed remedy.Advice
 	if a.Published != "" && !probe.Probed {
-		a.Warnings = append(a.Warnings, healthcheck.NoProbeWarning(spec.Name, a.Published)+probeHint(spec, image))
+		unprobed = noProbeWarning(spec, a.Published, image)
 	}
-	a.Warnings = append(a.Warnings, missingParamWarnings(c.Image, image.Labels, c.Labels, nil)...)
-	a.Warnings = append(a.Warnings, anonymousVolumeWarnings(spec, image.Volumes)...)
-	a.Warnings = append(a.Warnings, imageConfigWarnings(spec, image)...)
-	a.Warnings = append(a.Warnings, specWarnings(spec, probe)...)
+	ofImage := slices.Concat(missingParamWarnings(c.Image, image.Labels, c.Labels, nil), anonymousVolumeWarnings(spec, image.Volumes), imageConfigWarnings(spec, image))
+	a.Probe = probe
+	a.Warnings = slices.Concat(
+		Say(satl.WarningLasting, spec.Name, probe.Warnings...),
+		advise(satl.WarningLasting, spec.Name, missing, unprobed),
+		Say(satl.WarningLasting, spec.Name, ofImage...),
+		specWarnings(spec, probe),
+	)
 	return a, nil
 }
 

@@ -245,7 +245,7 @@ func TestAdmitPublished(t *testing.T) {
 			if a.Applied != c.applied || a.Published != c.published {
 				t.Errorf("applied %q published %q, want %q %q", a.Applied, a.Published, c.applied, c.published)
 			}
-			if got := strings.Join(a.Warnings, "|"); got != c.warning {
+			if got := strings.Join(a.Warnings.Lines(), "|"); got != c.warning {
 				t.Errorf("warnings %q, want %q", got, c.warning)
 			}
 			if h := spec.TaskTemplate.ContainerSpec.Healthcheck; h != nil && c.warning == "" &&
@@ -258,7 +258,7 @@ func TestAdmitPublished(t *testing.T) {
 
 func TestAdmitUnknownProbeKind(t *testing.T) {
 	a, err := Spec(specOf(t, inContainer(`"Healthcheck":{"Test":["FOO","x"]}`)), nil)
-	if err != nil || len(a.Warnings) != 1 || !strings.Contains(a.Warnings[0], "FOO") {
+	if err != nil || len(a.Warnings) != 1 || !strings.Contains(a.Warnings[0].String(), "FOO") {
 		t.Errorf("%v, warnings %q", err, a.Warnings)
 	}
 }

@@ -61,22 +61,29 @@ func (k *Checker) Stack(ctx context.Context, stack satl.Stack, purpose Purpose) 
 	return r, nil
 }
 
-// Effects returns what a deploy means for the data and the updates of its services. It compares with the stored ones.
-func (r *Request) Effects() satl.StackWarnings {
-	out := satl.StackWarnings{Warnings: []string{}, Descriptions: map[string]string{}}
+// Effects returns what a deploy means for the requests and the data of its services. It compares with the stored ones.
+func (r *Request) Effects() (all Warnings) {
 	for _, name := range r.stack.Remove {
 		if old := r.stored(name); old != nil {
 			removal := Change{Current: old, Next: r.renamed(old), k: r.k, request: r}
-			out.Warnings = append(out.Warnings, removal.unnamedWarnings()...)
+			all = append(all, Say(satl.WarningLoss, name, removal.unnamedWarnings()...)...)
 		}
 	}
 	for _, c := range r.Changes {
-		out.Warnings = append(out.Warnings, c.Effects()...)
+		all = append(all, c.Effects()...)
+	}
+	return all
+}
+
+// Descriptions returns those that are new or have changed, by the names of their services.
+func (r *Request) Descriptions() map[string]string {
+	byService := map[string]string{}
+	for _, c := range r.Changes {
 		if text := c.newDescription(); text != "" {
-			out.Descriptions[c.spec.Name] = text
+			byService[c.spec.Name] = text
 		}
 	}
-	return out
+	return byService
 }
 
 // stored returns the service with a name, or nil.

@@ -12,6 +12,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api/defaults"
 
+	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/internal/model/facts"
 	"satld/internal/model/fixedaddr"
@@ -29,51 +30,39 @@ import (
 const longGrace = 60 * time.Second
 
 // specWarnings returns warnings about valid specs that cannot work as written.
-func specWarnings(spec *swarm.ServiceSpec, probe healthcheck.Policy) []string {
-	var warnings []string
-	note := func(warning string) {
-		if warning != "" {
-			warnings = append(warnings, warning)
-		}
-	}
+func specWarnings(spec *swarm.ServiceSpec, probe healthcheck.Policy) Warnings {
+	var all []remedy.Advice
 	if probe.Probed {
 		if !policy.Of(spec.Labels).Derived.Has(policy.UpdateMonitor) {
-			note(monitorWarning(spec, "update", remedy.UpdateMonitor, spec.UpdateConfig, probe.Settings))
+			all = append(all, monitorWarning(spec, "update", remedy.UpdateMonitor, spec.UpdateConfig, probe.Settings))
 		}
 		if !policy.Of(spec.Labels).Derived.Has(policy.RollbackMonitor) {
-			note(monitorWarning(spec, "rollback", remedy.RollbackMonitor, spec.RollbackConfig, probe.Settings))
+			all = append(all, monitorWarning(spec, "rollback", remedy.RollbackMonitor, spec.RollbackConfig, probe.Settings))
 		}
-		note(startWarning(spec, probe.Settings))
-		note(graceWarning(spec))
-		note(returnWarning(spec, probe.Settings))
+		all = append(all, startWarning(spec, probe.Settings), graceWarning(spec), returnWarning(spec, probe.Settings))
 	}
-	note(windowWarning(spec))
-	note(orderWarning(spec))
-	note(rebalanceWarning(spec))
-	note(sharedVolumeWarning(spec))
-	note(resourceWarning(spec))
-	note(driverOptsWarning(spec))
-	note(proxyProtocolWarning(spec, probe))
-	return warnings
+	all = append(all, windowWarning(spec), orderWarning(spec), rebalanceWarning(spec), sharedVolumeWarning(spec),
+		resourceWarning(spec), driverOptsWarning(spec), proxyProtocolWarning(spec, probe))
+	return advise(satl.WarningLasting, spec.Name, all...)
 }
 
 // startWarning warns if a long interval is the only time to start that a healthcheck gives. Docker waits that
 // long between the first probes too, but satld does not.
-func startWarning(spec *swarm.ServiceSpec, probe healthcheck.Settings) string {
+func startWarning(spec *swarm.ServiceSpec, probe healthcheck.Settings) remedy.Advice {
 	hc := spec.TaskTemplate.ContainerSpec.Healthcheck
 	if hc == nil || hc.Interval <= healthcheck.DefaultInterval || hc.StartInterval != 0 {
-		return ""
+		return nil
 	}
 	hasTime := max(probe.StartPeriod, probe.StartLimit, probe.First) > 0 || probe.ReplaceAfter > 0
 	if hasTime || probe.Profile != healthcheck.Docker || probe.Action != healthcheck.Replace {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("service %s: a task is replaced unless it passes within %v of its start, although Docker would allow %v: "+
-		"give it that time%s", spec.Name, time.Duration(probe.Retries)*probe.StartInterval, healthcheck.Sustained(probe),
-		how(spec, remedy.StartPeriod.To(healthcheck.Sustained(probe).String())))
+	text := fmt.Sprintf("service %s: a task is replaced unless it passes within %v of its start, although Docker would allow %v: "+
+		"give it that time", spec.Name, time.Duration(probe.Retries)*probe.StartInterval, healthcheck.Sustained(probe))
+	return ask(spec, text, remedy.StartPeriod.To(healthcheck.Sustained(probe).String()))
 }
 
-// how returns the end of a warning that asks for changes to a service. Warnings name no flag or key by themselves.
+// how returns the end of an error that asks for changes to a service.
 func how(spec *swarm.ServiceSpec, changes ...remedy.Change) string {
 	return remedy.For(spec.Name, spec.Labels).How(changes...)
 }
@@ -85,32 +74,32 @@ var (
 
 // resourceWarning warns if a service reserves generic resources. Nodes offer none, so that the
 // scheduler never places its tasks.
-func resourceWarning(spec *swarm.ServiceSpec) string {
+func resourceWarning(spec *swarm.ServiceSpec) remedy.Advice {
 	if r := spec.TaskTemplate.Resources; r == nil || r.Reservations == nil || len(r.Reservations.GenericResources) == 0 {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("service %s reserves generic resources, which no node of satld offers: its tasks stay pending", spec.Name)
+	return remedy.Sayf("service %s reserves generic resources, which no node of satld offers: its tasks stay pending", spec.Name)
 }
 
 // driverOptsWarning warns about options for a network's driver. Only those with fixed addresses
 // have an effect on single services.
-func driverOptsWarning(spec *swarm.ServiceSpec) string {
+func driverOptsWarning(spec *swarm.ServiceSpec) remedy.Advice {
 	for _, n := range spec.TaskTemplate.Networks {
 		for option := range n.DriverOpts {
 			if slices.Contains(fixedaddr.Options, option) {
 				continue
 			}
-			return fmt.Sprintf("service %s: driver options of its networks, such as %s, have no effect", spec.Name, option)
+			return remedy.Sayf("service %s: driver options of its networks, such as %s, have no effect", spec.Name, option)
 		}
 	}
-	return ""
+	return nil
 }
 
 // proxyProtocolWarning warns if the label that asks for a PROXY protocol header has no effect,
 // or if the probe cannot pass with it.
-func proxyProtocolWarning(spec *swarm.ServiceSpec, probe healthcheck.Policy) string {
+func proxyProtocolWarning(spec *swarm.ServiceSpec, probe healthcheck.Policy) remedy.Advice {
 	if !expectsHeader(spec) {
-		return ""
+		return nil
 	}
 	published := false
 	for _, p := range publishedPorts(spec) {
@@ -120,15 +109,15 @@ func proxyProtocolWarning(spec *swarm.ServiceSpec, probe healthcheck.Policy) str
 		published = true
 		for _, s := range probe.All() {
 			if s.Kind.Connects() && s.Kind != healthcheck.TCP && uint32(s.Port) == p.Target {
-				return fmt.Sprintf("service %s: its probe connects to port %d without the PROXY protocol header that clients' connections have: "+
+				return remedy.Sayf("service %s: its probe connects to port %d without the PROXY protocol header that clients' connections have: "+
 					"let the program serve another port without it, and probe that (label %s)", spec.Name, p.Target, portLabel(s))
 			}
 		}
 	}
 	if !published {
-		return fmt.Sprintf("service %s publishes no TCP port: label %s has no effect", spec.Name, swarmspec.LabelProxyProtocol)
+		return remedy.Sayf("service %s publishes no TCP port: label %s has no effect", spec.Name, swarmspec.LabelProxyProtocol)
 	}
-	return ""
+	return nil
 }
 
 // portLabel returns the label with the port of an HTTP or gRPC probe.
@@ -149,32 +138,33 @@ func expectsHeader(spec *swarm.ServiceSpec) bool {
 // turn unhealthy: the update would complete, and its tasks would fail afterwards. A
 // task is monitored for max(Monitor, Delay). Without an update config there is no
 // warning, because the user did not choose the default of 5 s.
-func monitorWarning(spec *swarm.ServiceSpec, kind string, setting remedy.Setting, c *swarm.UpdateConfig, probe healthcheck.Settings) string {
+func monitorWarning(spec *swarm.ServiceSpec, kind string, setting remedy.Setting, c *swarm.UpdateConfig, probe healthcheck.Settings) remedy.Advice {
 	if c == nil || probe.Action != healthcheck.Replace { // only replaced tasks can fail a rollout
-		return ""
+		return nil
 	}
 	monitor := cmp.Or(c.Monitor, swarmspec.Duration(defaults.Service.Update.Monitor))
 	failures := max(probe.Retries, probe.ReplaceAfter)
 	needed := healthcheck.SustainedReplace(probe)
 	needed += min(probe.StartPeriod, math.MaxInt64-needed)
 	if max(monitor, c.Delay) >= needed {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("service %s: %s monitor %v is shorter than the %v that its probe needs to fail "+
+	text := fmt.Sprintf("service %s: %s monitor %v is shorter than the %v that its probe needs to fail "+
 		"(start period %v + %d x interval %v): a bad %s may complete before its tasks turn unhealthy; "+
-		"monitor for at least that long%s",
-		spec.Name, kind, monitor, needed, probe.StartPeriod, failures, probe.Interval, kind, how(spec, setting.To(needed.String())))
+		"monitor for at least that long",
+		spec.Name, kind, monitor, needed, probe.StartPeriod, failures, probe.Interval, kind)
+	return ask(spec, text, setting.To(needed.String()))
 }
 
 // windowWarning warns if failures leave the window of a restart budget before they
 // reach its limit, or if satld does not count as many failures as the limit allows.
-func windowWarning(spec *swarm.ServiceSpec) string {
+func windowWarning(spec *swarm.ServiceSpec) remedy.Advice {
 	p := spec.TaskTemplate.RestartPolicy
 	if p == nil || p.MaxAttempts == nil || *p.MaxAttempts == 0 || p.Window == nil || *p.Window == 0 {
-		return ""
+		return nil
 	}
 	if *p.MaxAttempts > restart.MaxWindowed {
-		return fmt.Sprintf("service %s: at most %d restart attempts are counted in a window: the limit is %d in %v, not %d",
+		return remedy.Sayf("service %s: at most %d restart attempts are counted in a window: the limit is %d in %v, not %d",
 			spec.Name, restart.MaxWindowed, restart.MaxWindowed, *p.Window, *p.MaxAttempts)
 	}
 	if restart.BackoffOf(spec.Labels).Max > 0 {
@@ -183,45 +173,48 @@ func windowWarning(spec *swarm.ServiceSpec) string {
 	delay := RestartDelay(spec)
 	// Window > MaxAttempts x Delay, without overflow.
 	if delay == 0 || uint64((*p.Window-1)/delay) >= *p.MaxAttempts {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("service %s: restart window %v is not longer than max attempts x delay (%d x %v): %s",
-		spec.Name, *p.Window, *p.MaxAttempts, delay, windowAdvice(spec))
+	return windowAdvice(spec, *p.Window, fmt.Sprintf("max attempts x delay (%d x %v)", *p.MaxAttempts, delay))
 }
 
-func windowAdvice(spec *swarm.ServiceSpec) string {
-	return "failures leave the window before they reach the limit, so restarts may never stop; use a longer window, or count all failures" +
-		how(spec, remedy.RestartWindow.To("0s"))
+// windowAdvice is the warning about a restart window that is not longer than the time that the attempts take.
+func windowAdvice(spec *swarm.ServiceSpec, window time.Duration, attempts string) remedy.Advice {
+	text := fmt.Sprintf("service %s: restart window %v is not longer than %s: "+
+		"failures leave the window before they reach the limit, so restarts may never stop; use a longer window, or count all failures", spec.Name, window, attempts)
+	return ask(spec, text, remedy.RestartWindow.To("0s"))
 }
 
 // orderWarning warns if order start-first cannot work because both tasks need the
 // same port of the host. The old task is then stopped first.
-func orderWarning(spec *swarm.ServiceSpec) string {
+func orderWarning(spec *swarm.ServiceSpec) remedy.Advice {
 	port, held := traits.OfRequest(spec).Held(traits.HostPort)
 	if !held || !startsFirst(spec.UpdateConfig) && !startsFirst(spec.RollbackConfig) {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("service %s: order start-first needs a second free node, because two tasks on one node cannot share port %s (mode host): "+
+	return remedy.Sayf("service %s: order start-first needs a second free node, because two tasks on one node cannot share port %s (mode host): "+
 		"without one the old task is stopped first", spec.Name, port.Name)
 }
 
 // rebalanceWarning warns if a service asks for moves that it will not get. A move without an overlap would be an outage.
-func rebalanceWarning(spec *swarm.ServiceSpec) string {
+func rebalanceWarning(spec *swarm.ServiceSpec) remedy.Advice {
 	if spec.Labels[orchestrator.LabelRebalance] != "true" || facts.IsScaledToZero(spec) || !traits.OfRequest(spec).Singleton {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("service %s has one replica and the update order stop-first, so %s does not move it; "+
-		"if two copies may run for a moment, start the new one first%s", spec.Name, orchestrator.LabelRebalance, how(spec, startFirst))
+	text := fmt.Sprintf("service %s has one replica and the update order stop-first, so %s does not move it; "+
+		"if two copies may run for a moment, start the new one first", spec.Name, orchestrator.LabelRebalance)
+	return ask(spec, text, startFirst)
 }
 
 // sharedVolumeWarning warns if order start-first runs two tasks with the same data.
-func sharedVolumeWarning(spec *swarm.ServiceSpec) string {
+func sharedVolumeWarning(spec *swarm.ServiceSpec) remedy.Advice {
 	data, writes := traits.OfRequest(spec).Written()
 	if !writes || traits.RequestLifetime(spec).IsJob() || !startsFirst(spec.UpdateConfig) && !startsFirst(spec.RollbackConfig) {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("service %s: with order start-first, an update runs two tasks with %s at the same time, which damages most databases: "+
-		"mount it with :ro if they only read it, or stop the old task first%s", spec.Name, dataName(data), how(spec, stopFirstAlways(spec)...))
+	text := fmt.Sprintf("service %s: with order start-first, an update runs two tasks with %s at the same time, which damages most databases: "+
+		"mount it with :ro if they only read it, or stop the old task first", spec.Name, dataName(data))
+	return ask(spec, text, stopFirstAlways(spec)...)
 }
 
 // stopFirstAlways returns the changes after which neither updates nor rollbacks overlap.
@@ -247,15 +240,15 @@ func startsFirst(c *swarm.UpdateConfig) bool {
 }
 
 // graceWarning warns about a long stop grace period.
-func graceWarning(spec *swarm.ServiceSpec) string {
+func graceWarning(spec *swarm.ServiceSpec) remedy.Advice {
 	grace := StopGrace(spec)
 	if grace <= longGrace {
-		return ""
+		return nil
 	}
 	if grace == Never {
-		return fmt.Sprintf("service %s: an unhealthy task that ignores its stop signal is never replaced, because a negative stop grace period has no end "+
+		return remedy.Sayf("service %s: an unhealthy task that ignores its stop signal is never replaced, because a negative stop grace period has no end "+
 			"(it is out of traffic at once)", spec.Name)
 	}
-	return fmt.Sprintf("service %s: an unhealthy task that ignores its stop signal is replaced only after the stop grace period of %v "+
+	return remedy.Sayf("service %s: an unhealthy task that ignores its stop signal is replaced only after the stop grace period of %v "+
 		"(it is out of traffic at once)", spec.Name, grace)
 }

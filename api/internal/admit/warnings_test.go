@@ -81,7 +81,7 @@ func TestSpecWarnings(t *testing.T) {
 				t.Fatal(err)
 			}
 			var got []string
-			for _, w := range a.Warnings {
+			for _, w := range a.Warnings.Lines() {
 				if !strings.Contains(w, "has no healthcheck") {
 					got = append(got, w)
 				}

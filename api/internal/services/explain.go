@@ -37,7 +37,7 @@ func (h *Handler) healthExplain(w http.ResponseWriter, r *http.Request, spec swa
 
 // explain computes the detection times of an admitted spec's probe. service has that spec, or is nil.
 func (h *Handler) explain(spec *swarm.ServiceSpec, admitted admit.Result, service *api.Service) (e satl.Explanation, err error) {
-	e = satl.Explanation{Warnings: append([]string{}, admitted.Warnings...), Table: []satl.Row{}}
+	e = satl.Explanation{Warnings: append([]string{}, admitted.Warnings.Lines()...), Table: []satl.Row{}}
 	e.Settings = h.Admit.Settings(spec, admitted.Probe, service)
 	if err := explainLabels(&e, spec); err != nil {
 		return e, err

@@ -7,16 +7,17 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/internal/admit"
 	"satld/api/internal/httpx"
+	"satld/api/satl"
 	"satld/cluster/nodeapi"
 	"satld/cluster/objects"
 	"satld/internal/model/remedy"
-	"satld/internal/util/escape"
 )
 
 const (
@@ -80,7 +81,7 @@ func (h *Handler) replacedSources(serviceIDs []string) []replacedSource {
 }
 
 // replacedSourceWarnings names the bind mounts that show an outdated file to tasks which a deploy leaves running.
-func (h *Handler) replacedSourceWarnings(changes []*admit.Change) (warnings []string) {
+func (h *Handler) replacedSourceWarnings(changes []*admit.Change) (warnings admit.Warnings) {
 	var serviceIDs []string
 	byID := map[string]*admit.Change{}
 	for _, c := range changes {
@@ -101,9 +102,10 @@ func (h *Handler) replacedSourceWarnings(changes []*admit.Change) (warnings []st
 			continue
 		}
 		name := c.Next.Annotations.Name
-		warnings = append(warnings, escape.Line(fmt.Sprintf("WARNING: %s on node %s has been replaced, but service %s still sees the earlier one. To apply the change, run %s",
-			source.Path, source.Node, name, remedy.For(name, c.Next.Annotations.Labels).Restart())))
+		text := fmt.Sprintf("%s on node %s has been replaced, but service %s still sees the earlier one. To apply the change, run %s",
+			source.Path, source.Node, name, remedy.For(name, c.Next.Annotations.Labels).Restart())
+		warnings = append(warnings, admit.Say(satl.WarningLoss, name, text)...)
 	}
-	slices.Sort(warnings)
-	return slices.Compact(warnings)
+	slices.SortFunc(warnings, func(a, b satl.Warning) int { return strings.Compare(a.String(), b.String()) })
+	return slices.CompactFunc(warnings, satl.Warning.Equal)
 }

@@ -125,7 +125,7 @@ func (h *Handler) restore(r *http.Request, current *api.Service, spec *api.Servi
 	}
 	req := &api.UpdateServiceRequest{ServiceID: current.ID, Spec: spec, Rollback: revision.Restore}
 	auth := restoredAuth(spec.Task.GetContainer(), current.Spec.Task.GetContainer())
-	return change.Warnings, h.Writer.Update(r.Context(), req, objects.ServiceVersion(current), auth, "")
+	return change.Warnings.Lines(), h.Writer.Update(r.Context(), req, objects.ServiceVersion(current), auth, "")
 }
 
 // restoredAuth returns the credentials for the image of an earlier spec. Its own may have expired, so it gets

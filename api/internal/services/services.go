@@ -257,7 +257,7 @@ func (h *Handler) create(w http.ResponseWriter, r *http.Request, spec swarm.Serv
 		return err
 	}
 	h.logAdmission(change)
-	return httpx.WriteJSON(w, http.StatusCreated, &swarm.ServiceCreateResponse{ID: id, Warnings: change.Warnings})
+	return httpx.WriteJSON(w, http.StatusCreated, &swarm.ServiceCreateResponse{ID: id, Warnings: change.Warnings.Lines()})
 }
 
 func (h *Handler) update(w http.ResponseWriter, r *http.Request, spec swarm.ServiceSpec) error {
@@ -303,7 +303,7 @@ func (h *Handler) update(w http.ResponseWriter, r *http.Request, spec swarm.Serv
 		return err
 	}
 	h.logAdmission(change)
-	return httpx.WriteJSON(w, http.StatusOK, &swarm.ServiceUpdateResponse{Warnings: change.Warnings})
+	return httpx.WriteJSON(w, http.StatusOK, &swarm.ServiceUpdateResponse{Warnings: change.Warnings.Lines()})
 }
 
 // registryAuth returns the encoded registry credentials of a request, or "". It
@@ -326,7 +326,7 @@ func (h *Handler) logAdmission(c *admit.Change) {
 		h.Log.Info(fmt.Sprintf("tighter health probe defaults applied to a published service name=%s published=%s applied=%s",
 			name, c.Published, c.Applied))
 	}
-	for _, warning := range c.Warnings {
+	for _, warning := range c.Warnings.Lines() {
 		h.Log.Warn(warning, "name", name) //nolint:sloglint // the text that the client gets
 	}
 }

@@ -55,7 +55,7 @@ func (h *Handler) admitStack(ctx context.Context, stack string, in satl.DeploySt
 	if err != nil {
 		return out, err
 	}
-	out.Warnings = append(out.Warnings, recreated...)
+	addWarnings(&out, recreated)
 	if err := write(admitted.Specs()); err != nil {
 		return out, err
 	}
@@ -71,7 +71,7 @@ func (h *Handler) admitDeploy(ctx context.Context, stack satl.Stack, auth map[st
 	if err != nil {
 		return nil, out, err
 	}
-	var ofSpecs []string
+	var ofSpecs admit.Warnings
 	for _, c := range admitted.Changes {
 		name := c.Next.Annotations.Name
 		if err := h.Writer.Prepare(c.Next, cmp.Or(c.Current, &api.Service{}), auth[name], ""); err != nil {
@@ -79,19 +79,26 @@ func (h *Handler) admitDeploy(ctx context.Context, stack satl.Stack, auth map[st
 		}
 		ofSpecs = append(ofSpecs, c.Warnings...)
 	}
-	out = admitted.Effects()
-	out.Warnings = append(out.Warnings, slices.Concat(h.replacedSourceWarnings(admitted.Changes), ofSpecs)...)
+	out = satl.StackWarnings{Warnings: []string{}, Descriptions: admitted.Descriptions()}
+	addWarnings(&out, slices.Concat(admitted.Effects(), h.replacedSourceWarnings(admitted.Changes), ofSpecs))
 	return admitted, out, nil
 }
 
+// addWarnings adds warnings to a response, as lines and as data.
+func addWarnings(out *satl.StackWarnings, more admit.Warnings) {
+	out.Warnings = append(out.Warnings, more.Lines()...)
+	out.WarningDetails = append(out.WarningDetails, more...)
+}
+
 // recreateDeleted serves satl.DeployStack.Missing, and returns a warning for each directory that it creates.
-func (h *Handler) recreateDeleted(ctx context.Context, missing []string) (warnings []string, _ error) {
+func (h *Handler) recreateDeleted(ctx context.Context, missing []string) (warnings admit.Warnings, _ error) {
 	if len(missing) == 0 {
 		return nil, nil
 	}
 	created, err := h.Cluster.RecreateDeleted(ctx, missing)
 	for _, dir := range created {
-		warnings = append(warnings, fmt.Sprintf("WARNING: directory %s was deleted, and is created again without its files: a task that keeps running sees it after a restart", dir))
+		text := fmt.Sprintf("directory %s was deleted, and is created again without its files: a task that keeps running sees it after a restart", dir)
+		warnings = append(warnings, admit.Say(satl.WarningLoss, "", text)...)
 	}
 	return warnings, err
 }

@@ -109,7 +109,7 @@ func (h *Handler) probesOf(ctx context.Context, svc *api.Service, changed *swarm
 		if stored, err = convert.ServiceSpecToGRPC(*changed); err != nil {
 			return spec, nil, fault.AsInvalid(err)
 		}
-		warnings = admitted.Warnings
+		warnings = admitted.Warnings.Lines()
 	}
 	spec = healthcheck.SpecOf(&api.Task{Spec: stored.Task, ServiceAnnotations: stored.Annotations, Endpoint: &api.Endpoint{Spec: stored.Endpoint}})
 	policy, err := healthcheck.Resolve(spec)

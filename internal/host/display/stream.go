@@ -15,6 +15,7 @@ import (
 	"github.com/charmbracelet/x/ansi"
 	"golang.org/x/term"
 
+	"satld/internal/model/remedy"
 	"satld/internal/util/escape"
 )
 
@@ -109,16 +110,24 @@ func (s Stream) Paint(tone Tone, text string) string {
 // Warning returns a warning with its line end. On a terminal it is wrapped, and stands out by WarningLabel. Scripts get the
 // text with or without that label, as it is given.
 func (s Stream) Warning(text string) string {
-	text = escape.Line(text)
+	return s.warning(text, remedy.Say(strings.TrimPrefix(text, WarningLabel)))
+}
+
+func (s Stream) warning(line string, advice remedy.Advice) string {
 	if !s.Terminal {
-		return text + "\n"
+		return escape.Line(line) + "\n"
 	}
-	lines := WrapAdvice(WarningLabel, strings.TrimPrefix(text, WarningLabel), s.Width())
+	lines := WrapAdvice(WarningLabel, advice.String(), s.Width())
 	return s.Paint(Warning, WarningLabel) + strings.TrimPrefix(strings.Join(lines, "\n"), WarningLabel) + "\n"
 }
 
 // Warn prints a Warning.
 func (s Stream) Warn(text string) { fmt.Fprint(s, s.Warning(text)) }
+
+// WarnWithAdvice prints a warning that has two forms: a line for scripts, and advice for a terminal, which shows its YAML as a file has it.
+func (s Stream) WarnWithAdvice(line string, advice remedy.Advice) {
+	fmt.Fprint(s, s.warning(line, advice))
+}
 
 // Fail prints the error that ends a command. Its first line stands out. The caller escapes the text.
 func (s Stream) Fail(text string) {

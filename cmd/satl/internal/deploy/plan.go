@@ -194,8 +194,7 @@ func (p *Plan) describeWarnings(ctx context.Context) error {
 	}
 	var out satl.StackWarnings
 	err := p.daemon.Call(ctx, http.MethodPost, "/stacks/warnings", &stack, &out)
-	p.daemon.printWarnings(out.Warnings)
-	p.daemon.printDescriptions(out.Descriptions)
+	p.daemon.printWarnings(out)
 	return err
 }
 

@@ -72,8 +72,7 @@ func (p *Plan) Submit(ctx context.Context, timeout time.Duration) (satl.DeploySt
 	}
 	if !p.restarts { // else it has no release, and an earlier deploy has shown the warnings
 		p.id = out.ID
-		p.daemon.printWarnings(out.Warnings)
-		p.daemon.printDescriptions(out.Descriptions)
+		p.daemon.printWarnings(out.StackWarnings)
 	}
 	return out.DeployStatus, nil
 }
@@ -86,16 +85,19 @@ func (p *Plan) Conclude(ctx context.Context, failed []string) error {
 	return p.daemon.Call(ctx, http.MethodPost, stackPath(p.name, "/deploy"), &satl.DeployStack{Deploy: p.id, Failed: failed}, nil)
 }
 
-func (d Daemon) printWarnings(warnings []string) {
-	for i, warning := range warnings {
-		if !slices.Contains(warnings[:i], warning) { // several services can cause the same one
-			display.Of(d.Err).Warn(warning)
+// printWarnings prints the daemon's warnings and its descriptions of services.
+func (d Daemon) printWarnings(from satl.StackWarnings) {
+	stderr := display.Of(d.Err)
+	for i, line := range from.Warnings {
+		switch {
+		case slices.Contains(from.Warnings[:i], line): // several services can cause the same one
+		case i < len(from.WarningDetails):
+			stderr.WarnWithAdvice(line, from.WarningDetails[i].Advice)
+		default:
+			stderr.Warn(line)
 		}
 	}
-}
-
-func (d Daemon) printDescriptions(byService map[string]string) {
-	for _, name := range slices.Sorted(maps.Keys(byService)) {
-		d.say("Service %s: %s", name, byService[name])
+	for _, name := range slices.Sorted(maps.Keys(from.Descriptions)) {
+		d.say("Service %s: %s", name, from.Descriptions[name])
 	}
 }
