@@ -17,18 +17,12 @@ const (
 	NoTarget                       // the stage
 	NoBaseImage                    // the image; OfLookup tells why
 	BadBaseName
-	BlankBaseName
 	NoFirstStage
-	NoInstructions
-	UnknownInstruction // the word
-	BadArguments       // the instruction
 	UnquotedSpace
-	UnclosedValue
 	RunExits     // the exit code
 	RunNoProgram // the program
 	RunNoUser    // the user
 	RunNoSecret  // its ID
-	CopyOntoFile
 )
 
 // buildFailures has the words of BuildKit and of the runtime. Those about RUN come first, because they quote its command.
@@ -44,16 +38,9 @@ var buildFailures = sync.OnceValue(func() []wording[BuildFailure] {
 		worded(NoSource, `^lstat (/.*): no such file or directory$`),
 		worded(NoTarget, `^target stage "(.+?)" could not be found`),
 		worded(NoBaseImage, `failed to resolve source metadata for (\S+): `),
-		worded(BadBaseName, `^failed to parse stage name `),
-		worded(BlankBaseName, `^base name .* should not be blank`),
+		worded(BadBaseName, `^failed to parse stage name |^base name .* should not be blank`),
 		worded(NoFirstStage, `^no build stage in current context`),
-		worded(NoInstructions, `^the Dockerfile cannot be empty|^file with no instructions`),
-		worded(UnknownInstruction, `^unknown instruction: (\S+)$`), // BuildKit has no guess
-		worded(BadArguments, `^([A-Z]+) (?:requires|must have) .*argument`),
-		worded(BadArguments, `^Unknown type .* in (HEALTHCHECK)`),
 		worded(UnquotedSpace, `can't find = in `),
-		worded(UnclosedValue, `looking for matching (?:double|single)-quote`),
-		worded(CopyOntoFile, `^cannot copy to non-directory: `),
 	}
 })
 

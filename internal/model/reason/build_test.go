@@ -15,8 +15,6 @@ func TestOfBuild(t *testing.T) {
 		`process "/bin/sh -c true" did not complete successfully: secret a: secret a: not found`:                            {RunNoSecret, "a"},
 		`process "/bin/sh -c true" did not complete successfully: exec: "/bin/sh": stat /bin/sh: no such file or directory`: {RunNoProgram, "/bin/sh"},
 		`dockerfile parse error on line 2: unknown instruction: COPPY (did you mean COPY?)`:                                 {},
-		`dockerfile parse error on line 2: Unknown type "CURL" in HEALTHCHECK (try CMD)`:                                    {BadArguments, "HEALTHCHECK"},
-		`cannot copy to non-directory: /x`: {CopyOntoFile, ""},
 	} {
 		if kind, name, _ := OfBuild("failed to solve: " + message); kind != want.kind || name != want.name {
 			t.Errorf("%s: got %d %q, want %v", message, kind, name, want)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package buildhelp gives a failed build its cause in plain words, and a next step.
+// Package buildhelp gives a failed build its line and its cause in plain words, and a next step if the files show one.
 package buildhelp
 
 import (
@@ -42,25 +42,8 @@ func (b Build) Explain(ctx context.Context, err error) error {
 	})
 }
 
-var fixedHelp = map[reason.BuildFailure]help{
-	reason.NoFirstStage:   {"the file does not begin with FROM", "Name the base image first, as in: FROM debian:13"},
-	reason.NoInstructions: {"the build file has no instructions", "Check that it was saved. It begins with its base image, as in: FROM debian:13"},
-	reason.UnquotedSpace:  {"", `Put a value with spaces in quotes, as in NAME="a b". A comment needs a line of its own.`},
-	reason.UnclosedValue:  {"a quote is not closed", "Add the closing quote, or put a backslash before a quote that belongs to the value."},
-	reason.CopyOntoFile: {
-		"the destination is a file in the image, but must be a directory",
-		"Choose another one. If an earlier COPY was meant to create a directory, end its destination with a slash.",
-	},
-}
-
-var examples = map[string]string{
-	"FROM": "FROM debian:13, or FROM debian:13 AS build", "COPY": "COPY app.py /app/", "ADD": "ADD app.tar /app/",
-	"ENV": "ENV NAME=value", "LABEL": "LABEL name=value", "ARG": "ARG NAME=value", "WORKDIR": "WORKDIR /app", "USER": "USER nobody",
-	"EXPOSE": "EXPOSE 8080", "VOLUME": "VOLUME /data", "HEALTHCHECK": "HEALTHCHECK CMD curl -f http://localhost/",
-}
-
 func (b Build) helpWith(ctx context.Context, kind reason.BuildFailure, name, text string, at instruction) help {
-	if (kind == reason.NoSource || kind == reason.CopyOntoFile || kind == reason.BadArguments) && slices.Contains(at.args, "#") {
+	if (at.keyword == "COPY" || at.keyword == "ADD") && slices.Contains(at.args, "#") {
 		return help{"# is read as an argument", "Move the comment to a line of its own."}
 	}
 	switch kind {
@@ -70,25 +53,16 @@ func (b Build) helpWith(ctx context.Context, kind reason.BuildFailure, name, tex
 		return b.noTarget(name)
 	case reason.NoBaseImage:
 		return b.noBaseImage(ctx, name, text, at)
-	case reason.BadBaseName, reason.BlankBaseName:
+	case reason.BadBaseName:
 		return b.badBaseName(at)
-	case reason.UnknownInstruction:
-		for known, example := range examples {
-			if strings.HasPrefix(strings.ToUpper(name), known) { // none is the start of another
-				return help{step: "Did you mean " + known + "? Write it as in: " + example}
-			}
-		}
-		return help{step: `If it continues the line above, end that line with a backslash. If it is a command, put RUN before it.`}
-	case reason.BadArguments:
-		if example := examples[name]; example != "" {
-			return help{step: "Write it as in: " + example}
-		}
+	case reason.NoFirstStage:
+		return help{cause: "the file does not begin with FROM"}
+	case reason.UnquotedSpace:
+		return help{step: `Put a value with spaces in quotes, as in NAME="a b". A comment needs a line of its own.`}
 	case reason.RunExits:
-		h := runExits(name)
-		h.step = b.withOrder(h.step, at)
-		return h
+		return help{"the command of this step has failed, exit code: " + name, "Its output above has the reason (--quiet hides it)."}
 	case reason.RunNoProgram:
-		return noProgram(name)
+		return help{cause: fmt.Sprintf("the image has no program %q", name)}
 	case reason.RunNoUser:
 		return help{"the image has no user " + name, "Create it with RUN before the line USER, or give USER a number, such as 1000."}
 	case reason.RunNoSecret:
@@ -96,7 +70,7 @@ func (b Build) helpWith(ctx context.Context, kind reason.BuildFailure, name, tex
 			"Declare it in the section secrets of the Compose file, and list it in the key secrets under build.",
 			"Add --secret id="+name+",src=FILE.")}
 	}
-	return fixedHelp[kind]
+	return help{}
 }
 
 // either returns the words for the command that builds.
@@ -105,27 +79,6 @@ func (b Build) either(compose, flags string) string {
 		return compose
 	}
 	return flags
-}
-
-func runExits(code string) help {
-	h := help{cause: "the command of this step has failed, exit code: " + code}
-	switch code {
-	case "126":
-		h.step = "Shells use that code for a file that cannot be executed. If it is a script, copy it with COPY --chmod=755."
-	case "127":
-		h.step = "Shells use that code for a missing program. Correct its name, install it in an earlier RUN, or choose a base image that has it."
-	default:
-		h.step = "Correct the command or the files that it uses, and build again."
-	}
-	h.step = "Its output above has the reason (--quiet hides it). " + h.step
-	return h
-}
-
-func noProgram(name string) help {
-	if name == "/bin/sh" {
-		return help{"RUN needs a shell, which the base image lacks", "Choose a base image with a shell, or do this in an earlier stage and take the result with COPY --from."}
-	}
-	return help{fmt.Sprintf("the image has no program %q", name), "Correct its name, or install it in an earlier RUN. In brackets, each argument is an item of its own."}
 }
 
 var stageName = regexp.MustCompile(`(?im)^\s*FROM\s.*\sAS\s+(\S+)`)
@@ -139,15 +92,9 @@ func stagesIn(file []byte) (names []string) {
 
 func (b Build) noTarget(name string) help {
 	h := help{cause: "the build file has no stage " + name}
-	setting := b.either("the key target", "--target")
-	file, err := os.ReadFile(b.File)
-	switch stages := stagesIn(file); {
-	case err != nil: // it is not on this machine
-		h.step = "Give " + setting + " a name that follows AS in a line FROM."
-	case len(stages) == 0:
-		h.step = "None of its stages has a name. Remove " + setting + ", or add AS " + name + " to a line FROM."
-	default:
-		h.step = "It has these stages: " + strings.Join(stages, ", ") + ". Give " + setting + " one of them."
+	file, _ := os.ReadFile(b.File) // one that is not on this machine has no stages to list
+	if stages := stagesIn(file); len(stages) > 0 {
+		h.step = "It has these stages: " + strings.Join(stages, ", ") + ". Give " + b.either("the key target", "--target") + " one of them."
 	}
 	return h
 }
@@ -157,7 +104,7 @@ func (b Build) badBaseName(at instruction) help {
 		return help{step: "Declare each variable of " + at.args[0] + " before the first FROM, as in ARG NAME=value. " +
 			b.either("The key args under build", "--build-arg") + " only sets variables that are declared."}
 	}
-	return help{step: "Write the image as NAME:TAG, with the name in lower case, as in debian:13."}
+	return help{}
 }
 
 func (b Build) noBaseImage(ctx context.Context, name, text string, at instruction) help {
