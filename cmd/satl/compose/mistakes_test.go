@@ -28,29 +28,11 @@ func said(t *testing.T, dir files, refusal string) string {
 	return log
 }
 
-// The YAML at the end of a message takes the place of the key that has the mistake, and then nothing more is said.
-func TestPastedYAMLCures(t *testing.T) {
-	const start = "services:\n  web:\n    image: app\n"
-	for _, c := range []struct{ before, mistake, indent, want string }{
-		{start, "    ports:\n      -8080:80 #!\n      -8443:443\n", "  ", `- "8080:80"` + "\n" + `    - "8443:443"`},
-		{start, "    ports:\n      \"8080:80\"\n", "  ", `- "8080:80"`},
-		{start, "    environment:\n      -A=b #!\n      -C=d\n", "  ", `- "C=d"`},
-		{start, "    environment:\n      A=b c #!\n      C=\"d\"\n", "  ", "A: \"b c\"\n    C: \"d\""},
-		{start, "    healthcheck: curl localhost #!\n", "  ", `test: "curl localhost"`},
-		{"services:\n", "  web:\n    image:app:1 #!\n", "", `image: "app:1"`},
-		{"services:\n  web:\n", "    image: App:V1 #!\n", "  ", "image: app:V1"},
-		{"services:\n  web:\n", "    image: \u201capp:1\u201d #!\n", "  ", "image: app:1"},
-		{start + "    secrets: [pw]\nsecrets:\n", "  pw: hunter2 #!\n", "", "file: ./pw.txt"},
-	} {
-		dir := files{base: c.before + c.mistake}
-		message := said(t, files{base: strings.Replace(dir[base], " #!", "", 1)}, "") // a comment would end the value
-		if strings.Contains(c.mistake, "#!") {
-			checkLine(t, dir, message, c.want)
-		}
-		_, advice, _ := strings.Cut(message, ":\n")
-		cured := c.before + c.indent + strings.ReplaceAll(advice, "\n", "\n"+c.indent)
-		if again := said(t, files{base: cured}, ""); again != "" || !strings.Contains(advice, c.want) {
-			t.Errorf("%s\nleads to\n%s\n%s", message, cured, again)
+// A comment would end these values, so they have no mark for their line.
+func TestLinesThatYAMLJoins(t *testing.T) {
+	for _, text := range []string{"    ports:\n      -8080:80\n      -8443:443\n", "    environment:\n      A=b c\n      C=d\n"} {
+		if got := said(t, files{base: web + text}, ""); !strings.Contains(got, "compose.yaml:5: ") || !strings.Contains(got, "each with its space") {
+			t.Errorf("%s%s", text, got)
 		}
 	}
 }
@@ -58,22 +40,24 @@ func TestPastedYAMLCures(t *testing.T) {
 func TestStepsCure(t *testing.T) {
 	const db = "  db:\n    image: db\n"
 	for _, c := range []struct{ text, words, old, new string }{
-		{"services:\n  my web: {image: a} #!\n", `"my web" cannot be a name in services: use only letters, digits, dots, dashes and underscores, as in my-web`, "my web", "my-web"},
-		{web + "    restart: true #!\n", "Write always, ", "true", "always"},
-		{web + "    restart: false #!\n", `"no" with its quotes`, "false", `"no"`},
-		{web + "    pull_policy: Always #!\n", "Write always, ", "Always", "always"},
-		{web + "    env: {A: b} #!\n", "did you mean environment?", "env:", "environment:"},
-		{web + "    healthcheck: {command: a} #!\n", "healthcheck.command is no key of Compose: did you mean test?", "command", "test"},
-		{web + "    deploy: {resources: {memory: 1G}} #!\n", "belongs under limits or reservations", "memory: 1G", "limits: {memory: 1G}"},
-		{web + "    environment:\n      - A=b\n      C: d #!\n", "either items or keys", "C: d", "- C=d"},
+		{"services:\n  my web: {image: a} #!\n", `"my web" cannot be a name in services: use only letters, digits, dots, dashes and underscores`, "my web", "my-web"},
+		{web + "    restart: true #!\n", "must be a string", "true", "always"},
+		{web + "    healthcheck: curl localhost #!\n", "must be a mapping", "curl localhost", "{test: curl localhost}"},
+		{"services:\n  web:\n    image: App:V1 #!\n", "must be lowercase", "App", "app"},
+		{web + "    secrets: [pw]\nsecrets:\n  pw: hunter2 #!\n", "must be a mapping", "hunter2", "{file: pw.txt}"},
+		{web + "    pull_policy: Always #!\n", "write always, ", "Always", "always"},
+		{web + "    env: {A: b} #!\n", "env is no key of Compose", "env:", "environment:"},
+		{web + "    healthcheck: {command: a} #!\n", "healthcheck.command is no key of Compose", "command", "test"},
+		{web + "    deploy: {resources: {memory: 1G}} #!\n", "memory is no key of Compose", "memory: 1G", "limits: {memory: 1G}"},
+		{web + "    environment:\n      - A=b\n      C: d #!\n", "with a dash, or none", "C: d", "- C=d"},
 		{web + "    environment:\n      A: {{ B }} #!\n", "put the value in quotes", "{{ B }}", "'{{ B }}'"},
-		{web + "    volumes:\n      - ./a: /a #!\n", "without spaces", ": /a", ":/a"},
+		{web + "    volumes:\n      - ./a: /a #!\n", "services.web.volumes", ": /a", ":/a"},
 		{web + "    ports: ['80 : 80'] #!\n", "PUBLISHED:TARGET", " : ", ":"},
-		{web + "    command: echo it's #!\n", "Close each quote", "echo it's", `["echo", "it's"]`},
-		{web + "    container_name: web #!\n    deploy: {replicas: 2}\n", "Remove container_name", "container_name: web", ""},
+		{web + "    command: echo it's #!\n", "services.web.command", "echo it's", `["echo", "it's"]`},
+		{web + "    container_name: web #!\n    deploy: {replicas: 2}\n", "has several replicas", "container_name: web", ""},
 		{web + "    user: ${NOT_SET:?} #!\n", "the line NOT_SET=VALUE in .env beside", "NOT_SET", "SET"},
 		{web + "    user: a$NOT_SET #!\n", "write $$", "$", "$$"},
-		{"", "is empty\nBegin the file with a service", "", web},
+		{"", "is empty", "", web},
 		{web + "    volumes:\n      - ./b:/b:readonly #!\n", "would be writable\nFor a read-only one, write \"./b:/b:ro\".", "readonly", "ro"},
 
 		// These deploy, with a warning.
@@ -95,10 +79,10 @@ func TestStepsCure(t *testing.T) {
 func TestStepsOfADeploy(t *testing.T) {
 	const relative = `services.web.volumes: invalid mount config for type "bind": invalid mount path: 'data' mount path must be absolute`
 	for _, c := range []struct{ text, refusal, words string }{
-		{"    volumes:\n      - ./a:/a\n      - ./data:data:ro #!\n", relative, `- "./data:/data:ro"`},
+		{"    volumes:\n      - ./a:/a\n      - ./data:data:ro #!\n", relative, "must be absolute"},
 		{"    volumes: [a/b:/a] #!\n", `service web: undefined volume "a/b"`, "write ./a/b instead"},
-		{"    working_dir: app #!\n", "services.web.working_dir: the working directory 'app' is invalid, it needs to be an absolute path", `working_dir: "/app"`},
-		{"    mem_limit: 512 #!\n", "services.web.deploy.resources.limits.memory: invalid memory value 512: Must be at least 4MiB", "without a unit is bytes"},
+		{"    working_dir: app #!\n", "services.web.working_dir: the working directory 'app' is invalid, it needs to be an absolute path", "absolute path"},
+		{"    mem_limit: 512 #!\n", "services.web.deploy.resources.limits.memory: invalid memory value 512: Must be at least 4MiB", "at least 4MiB"},
 		{"    secrets: [pw] #!\nsecrets: {pw: {external: true}}\n", "service web: secret not found: pw", "satl secret create pw FILE"},
 		{"    networks: [a] #!\nnetworks: {a: {external: true}}\n", "services.web.networks: network a not found", "satl network create -d overlay --attachable a"},
 		{"    secrets: [s]\nsecrets:\n  s: {file: /none/s} #!\n", "open /none/s: no such file or directory", "Create the file"},
@@ -143,7 +127,7 @@ func TestMistakesInEnvFiles(t *testing.T) {
 }
 
 func TestComposeFileNearby(t *testing.T) {
-	for name, want := range map[string]string{"docker-compose.yml.txt": "mv ./docker-compose.yml.txt compose.yaml", "compse.yaml": "mv ./compse.yaml", "a.yaml": "with --file"} {
+	for name, want := range map[string]string{"docker-compose.yml.txt": "Found docker-compose.yml.txt.", "a.yaml": "with --file"} {
 		if got := said(t, files{name: web}, ""); !strings.Contains(got, want) {
 			t.Errorf("%s: %s", name, got)
 		}
@@ -156,7 +140,7 @@ func TestComposeFileNearby(t *testing.T) {
 	if err == nil {
 		_, err = s.Load(t.Context(), nil)
 	}
-	if got := fmt.Sprint(err); !strings.Contains(got, "Found shop/compose.yml.") || !strings.Contains(got, "cd ./shop") {
+	if got := fmt.Sprint(err); !strings.Contains(got, "Found shop/compose.yml.") {
 		t.Error(got)
 	}
 }

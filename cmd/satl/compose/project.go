@@ -50,7 +50,7 @@ func (s *Source) Load(ctx context.Context, services []string) (*Project, error) 
 func (s *Source) load(ctx context.Context, services []string) (*Project, error) {
 	files := s.details.ConfigFiles
 	if len(files) == 0 {
-		return nil, fmt.Errorf("no Compose file (%s) in this directory or its parents\n%s", strings.Join(cli.DefaultFileNames, ", "), fileline.FindComposeFile("."))
+		return nil, fmt.Errorf("no Compose file (%s) in this directory or its parents\n%s", strings.Join(cli.DefaultFileNames, ", "), fileline.FindComposeFile())
 	}
 	if err := s.lines.CheckValues(); err != nil {
 		return nil, err

@@ -20,8 +20,6 @@ type Subject struct {
 	File    string   // the file that was being validated
 	// Interpolating is set if the message is about the variables of one file, before the files are merged.
 	Interpolating bool
-	// Mapping is set if a list of texts has a mapping as an item.
-	Mapping bool
 	// Text is the message without the lead-ins that a line number makes needless.
 	Text string
 }
@@ -97,7 +95,6 @@ func SubjectOf(message string) (s Subject, found bool) {
 	}
 	s.Labels = parts.label.FindAllString(s.Text, -1)
 	s.Interpolating = strings.Contains(s.Text, "error while interpolating ") || strings.Contains(s.Text, "invalid interpolation format ")
-	s.Mapping = strings.HasSuffix(s.Text, "]: unexpected type map[string]interface {}")
 	for _, f := range subjectForms() {
 		at := f.FindStringSubmatchIndex(s.Text)
 		if at == nil {

@@ -16,29 +16,13 @@ const (
 	UndeclaredConfig          // its name
 	UnknownDependency         // the service that another one refers to
 	UnknownService            // the service that the command names
-	DependencyCycle
-	NothingToRun // the service without an image
-	NoList
-	NoMapping
-	NoString
-	NoNumber
-	NoBoolean
+	NothingToRun              // the service without an image
+	WrongShape                // a list or a mapping is needed
 	BadPort
 	BadDuration
 	BadSize
-	BadProbeTest
-	NoEnvFile // its path
-	BadRestart
-	BadPullPolicy
-	BadVolumeItem
-	BadDependencyItem
-	BadExtraHost
-	OpenCommandQuote
-	NamedReplicas   // a container_name and several replicas
-	VolumeWithValue // the declaration of a volume has a value instead of keys
-	NoContent       // the secret or config that has no file
-	UnsetVariable   // its name
-	NoServices
+	NoEnvFile     // its path
+	UnsetVariable // its name
 
 	// A deploy can report the rest.
 
@@ -46,13 +30,8 @@ const (
 	MissingNetwork // its name
 	MissingSecret  // its name
 	MissingConfig  // its name
-	BadImage       // its name
-	RelativePath   // the path
-	TooLittleMemory
-	RepeatedPort
 	BadRestartCondition
 	BadMode
-	BadConstraint
 )
 
 // ArisesInDeploy reports whether a project that has loaded can have this mistake.
@@ -72,41 +51,20 @@ var mistakeForms = sync.OnceValue(func() []wording[Mistake] {
 		worded(UnknownDependency, `depends on (?:undefined|unknown) service`+name),
 		worded(UnknownDependency, `depends_on\.(\S+): the file has no such service`),
 		worded(UnknownService, `^no such service:`+name),
-		worded(DependencyCycle, `dependency cycle detected: `),
 		worded(NothingToRun, `service "(\S+)" has neither an image nor a build`),
 		worded(BadPort, `(?i:invalid (?:hostPort|containerPort|proto|IP address)): |no port specified: |invalid ranges specified |non-string key in \S+\.ports\[|\.ports\.\d+ must be a`),
 		worded(BadDuration, `time: (?:unknown unit|missing unit|invalid duration)|\.(?:\w*_period|\w*interval|timeout|delay|window|monitor) must be a string`),
 		worded(BadSize, `invalid (?:size|suffix): |\.memory must be a string`),
-		worded(BadProbeTest, `healthcheck\.test must start`),
 		worded(NoEnvFile, `env file (.+) not found: `),
-		worded(BadRestart, `services\.[^.]+\.restart must be a string`),
-		worded(BadPullPolicy, `\.pull_policy .* does not match pattern`),
-		worded(BadVolumeItem, `\.volumes\.\d+ must be a|is missing a mount target|invalid spec: `),
-		worded(BadDependencyItem, `\.depends_on\.\S+ (?:must be a|missing property)`),
-		worded(BadExtraHost, `(?:invalid|bad) (?:additional )?host`),
-		worded(OpenCommandQuote, `invalid command line string`),
-		worded(NamedReplicas, `can't set container_name and `),
-		worded(VolumeWithValue, `(?:^|: )volumes\.\S+ must be a mapping`),
-		worded(NoContent, `(?:^|: )(?:secrets|configs)\.(\S+?)(?: must be a mapping|: one of file)`),
 		worded(UnsetVariable, `required variable (\w+) is missing a value`),
 		worded(UnsetVariable, `: ([A-Z_][A-Z\d_]*) is empty or not set`),
-		worded(NoServices, `^empty compose file|top-level object must be a mapping`),
 		worded(MissingFile, `(?:^|: )(?:open|stat) (.+): no such file or directory$`),
 		worded(MissingNetwork, `\.networks: network (\S+) not found$`),
 		worded(MissingSecret, `service \S+: secret not found: (\S+)$`),
 		worded(MissingConfig, `service \S+: config not found: (\S+)$`),
-		worded(BadImage, `\.image: "(.*)": (?:invalid reference format|repository name must)`),
-		worded(RelativePath, `'(.*)' (?:mount path must be absolute|is invalid, it needs to be an absolute path)`),
-		worded(TooLittleMemory, `invalid memory value `),
-		worded(RepeatedPort, `duplicate published ports provided`),
 		worded(BadRestartCondition, `invalid RestartCondition: `),
 		worded(BadMode, `service \S+: Unknown mode: `),
-		worded(BadConstraint, `constraint expected one operator`),
-		worded(NoList, ` must be a (?:array|list)`),
-		worded(NoMapping, ` must be a mapping`),
-		worded(NoString, ` must be a (?:boolean, null, number or )?string$`),
-		worded(NoNumber, `failed to cast to expected type: strconv\.`),
-		worded(NoBoolean, `failed to cast to expected type: invalid boolean`),
+		worded(WrongShape, ` must be a (?:array|list|mapping)`),
 	}
 })
 

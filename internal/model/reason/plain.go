@@ -16,7 +16,7 @@ type rewording struct {
 var rewordings = sync.OnceValue(func() []rewording {
 	as := func(pattern, plain string) rewording { return rewording{regexp.MustCompile(pattern), plain} }
 	return []rewording{
-		as(`(^|: )(services|networks|volumes|secrets|configs) additional properties '([^']+)'.* not allowed`, `$1"$3" cannot be a name in $2`),
+		as(`(^|: )(services|networks|volumes|secrets|configs) additional properties '([^']+)'.* not allowed`, `$1"$3" cannot be a name in $2: use only letters, digits, dots, dashes and underscores`),
 		as(`(^|: ) ?additional properties '([^']+)'.* not allowed`, "$1$2 is no key of Compose"),
 		as(` additional properties '([^']+)'.* not allowed`, ".$1 is no key of Compose"),
 		as(`(^|: )(?:\(root\) )?Additional property `, "$1"),
@@ -28,11 +28,10 @@ var rewordings = sync.OnceValue(func() []rewording {
 		as(`error while interpolating `, ""),
 		as(`failed to cast to expected type: strconv\.\w+: parsing (".*"): invalid syntax`, "$1 is not a number"),
 		as(`failed to cast to expected type: `, ""),
-		as(`(\.pull_policy '.*') does not match pattern .*`, "$1 is no known policy"),
+		as(`(\.pull_policy '.*') does not match pattern .*`, "$1 is no known policy: write always, missing, never or build"),
+		as(`((?:environment|labels|args)\.?\[\d+\]): unexpected type map.*`, "$1 has keys: write it as '- NAME=value', or as 'NAME: value' without the dash"),
 		as(`services\.\S+: can't set container_name and (\S+) as .*`, "services.$1.container_name names one container, but the service has several replicas"),
 		as(`(env file .+ not found): stat .*`, "$1"),
-		as(`invalid mount config for type "\w+": invalid mount path: ('.*') mount path must be absolute`, "the path $1 must be absolute"),
-		as(`EndpointSpec: duplicate published ports provided: `, ""),
 		as(`^empty compose file`, "the Compose file is empty"),
 		as(`top-level object must be a mapping`, "this is not a Compose file, because it does not begin with a key"),
 		as(`: invalid compose project$`, ""),

@@ -3,8 +3,6 @@
 package fileline
 
 import (
-	"cmp"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,18 +17,10 @@ const maxTypos = 2
 
 const ofService = "services.*."
 
-// synonyms are the words of Dockerfiles and of `docker run` for keys of a service. They are too different to pass for typos.
-var synonyms = map[string]string{
-	"cmd": "command", "env": "environment", "envs": "environment", "workdir": "working_dir", "publish": "ports",
-	"mount": "volumes", "mounts": "volumes", "memory": "mem_limit", "healthcheck.cmd": "test", "healthcheck.command": "test",
-}
-
 // isSection reports whether a key at the top of a file has names below it.
 func isSection(key string) bool {
 	return slices.Contains([]string{"services", "networks", "volumes", "secrets", "configs"}, key)
 }
-
-var notInName = regexp.MustCompile(`[^a-zA-Z0-9._-]+`)
 
 // outdentedKey returns the service of the subject if it has the name of a service's key, and nothing to run.
 func (s search) outdentedKey() (_ node, ok bool) {
@@ -51,9 +41,6 @@ func isService(keys []node) bool {
 
 // advice returns the end of a message about an unknown or misplaced key, or "". below are the keys of its value.
 func (s search) advice(below []node) string {
-	if s.Mapping {
-		return ": write the item as '- NAME=value', or as 'NAME: value' without the dash"
-	}
 	if !s.Unknown {
 		return ""
 	}
@@ -71,11 +58,7 @@ func (s search) advice(below []node) string {
 		return ": if it is a service, indent it under services"
 	}
 	if len(parent) == 1 && isSection(parent[0]) {
-		return ": use only letters, digits, dots, dashes and underscores, as in " + cmp.Or(strings.Trim(notInName.ReplaceAllString(key, "-"), "-"), "app")
-	}
-	inService := strings.Join(path[min(2, len(path)):], ".")
-	if synonym := synonyms[strings.ToLower(inService)]; synonym != "" && path[0] == "services" {
-		return ": did you mean " + synonym + "?"
+		return "" // it is a name, and no key
 	}
 	var nearest string
 	var homes []string // where a service has such a key
@@ -92,12 +75,6 @@ func (s search) advice(below []node) string {
 			homes = append(homes, strings.TrimSuffix(strings.TrimPrefix(string(known), ofService), key))
 		}
 	}
-	var inner []string // the homes that are just below its parent
-	for _, home := range homes {
-		if rest, ok := strings.CutPrefix(home, strings.TrimSuffix(inService, key)); ok && len(parent) > 2 && strings.Count(rest, ".") == 1 {
-			inner = append(inner, strings.TrimSuffix(rest, "."))
-		}
-	}
 	switch {
 	case slices.Contains(homes, ""):
 		return ": it belongs directly under a service, so check its indentation"
@@ -105,8 +82,6 @@ func (s search) advice(below []node) string {
 		return ": did you mean " + nearest + "?"
 	case len(homes) == 1:
 		return ": it belongs under " + strings.TrimRight(homes[0], ".[]*")
-	case len(inner) > 0:
-		return ": it belongs under " + strings.Join(slices.Sorted(slices.Values(inner)), " or ")
 	}
-	return ": remove it, or begin its name with x- to keep it as a note"
+	return ""
 }

@@ -66,7 +66,7 @@ func (f *Files) locate(message string, unmerged, loading bool) string {
 	case len(f.given) == 0, !ok && !loading:
 		return message
 	case !ok:
-		return reason.Plain(message) + f.nextStep(message, node{})
+		return reason.Plain(message) + f.nextStep(message)
 	}
 	s := search{f, subject, unmerged || subject.Interpolating}
 	if service, ok := s.outdentedKey(); ok && loading {
@@ -84,7 +84,7 @@ func (f *Files) locate(message string, unmerged, loading bool) string {
 		inDeploy = ok && subject.Path == "" // else the path may start elsewhere, or be on another node
 	}
 	if loading || inDeploy {
-		step = f.nextStep(message, n)
+		step = f.nextStep(message)
 	}
 	if !ok && !loading && step == "" {
 		return message
@@ -95,8 +95,8 @@ func (f *Files) locate(message string, unmerged, loading bool) string {
 	if isEmpty := n.isScalar() && n.value.ShortTag() == "!!null"; isEmpty && subject.File != "" && !subject.Unknown {
 		return n.at() + ": " + subject.Text + ", but it is empty: indent the lines that belong to it, or remove it"
 	}
-	if (kind == reason.NoList || kind == reason.NoMapping) && n.isBelowKey() {
-		return n.file.at(n.value.Line) + ": " + subject.Text + step
+	if kind == reason.WrongShape && n.isBelowKey() {
+		return n.file.at(n.value.Line) + ": " + subject.Text + ": " + writeKeyOrItem
 	}
 	return n.at() + ": " + subject.Text + s.advice(n.children()) + step
 }

@@ -36,25 +36,6 @@ func (n node) isBelowKey() bool {
 	return n.isScalar() && n.value.Style == 0 && n.value.Line > n.key.Line
 }
 
-// parts returns the lines of a value that is below its key, which YAML has joined, or else the value.
-func (n node) parts() (parts []string) {
-	if !n.isBelowKey() {
-		return []string{n.value.Value}
-	}
-	rest := n.value.Value
-	lines := n.file.lines()
-	for _, line := range lines[min(n.value.Line-1, len(lines)):] {
-		line, _, _ = strings.Cut(line, " #")
-		if line = strings.TrimSpace(line); line != "" && strings.HasPrefix(rest, line) {
-			parts, rest = append(parts, line), strings.TrimSpace(rest[len(line):])
-		}
-	}
-	if rest != "" {
-		return append(parts, rest)
-	}
-	return parts
-}
-
 // name returns the key. An item such as NAME=value stands for the key NAME.
 func (n node) name() string {
 	if n.key != n.value {

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/schema"
-	"github.com/compose-spec/compose-go/v2/tree"
 	"go.yaml.in/yaml/v4"
 
 	"satld/internal/util/textfile"
@@ -80,9 +79,11 @@ const noBreakSpace, hasNoBreakSpace = "\u00a0", " has a no-break space, which YA
 
 var misplacedSpace = regexp.MustCompile(`^[ -]*([\w.-]+:)?` + noBreakSpace)
 
+const writeKeyOrItem = "write 'key: value' or '- item', each with its space"
+
 // explain returns the line of a mistake, and what to do about it.
 func explain(e parserError, lines []string) (line int, text string) {
-	const noKey = "this line is neither a key nor an item: write 'key: value' or '- item', each with its space"
+	const noKey = "this line is neither a key nor an item: " + writeKeyOrItem
 	e.Line = min(e.Line, len(lines))
 	written := lines[e.Line-1]
 	runes := []rune(written)
@@ -122,36 +123,13 @@ func explain(e parserError, lines []string) (line int, text string) {
 	case e.Kind != misaligned && e.Kind != extraColon:
 		return e.Line, "invalid YAML: " + e.Text
 	}
-	if mixesItemsAndKeys(lines[:e.Line]) {
-		return e.Line, "a block has either items or keys: begin all of its lines with a dash, or none"
-	}
 	if line, spaces, ok := reindent(lines, e.Line); ok {
 		return line, fmt.Sprintf("wrong indentation: begin this line with %d spaces instead of %d", spaces, indentOf(lines[line-1]))
 	}
 	if e.Kind == extraColon {
 		return e.Line, "this line continues the value above it: indent both alike, or remove that value"
 	}
-	return e.Line, "this line does not line up with those above it: indent all keys or items of a block by the same number of spaces"
-}
-
-// mixesItemsAndKeys reports whether only one of the last two lines is an item, although both are inside the same key.
-func mixesItemsAndKeys(lines []string) bool {
-	if len(lines) < 3 {
-		return false
-	}
-	isItem := func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "- ") }
-	last, before := lines[len(lines)-1], lines[len(lines)-2]
-	if indentOf(last) != indentOf(before) || isItem(last) == isItem(before) {
-		return false
-	}
-	for _, line := range slices.Backward(lines) {
-		if strings.TrimSpace(line) != "" && indentOf(line) < indentOf(last) {
-			name := strings.TrimSuffix(strings.TrimSpace(line), ":")
-			isOutdented := slices.Contains(schema.AttributePaths(), tree.Path(ofService+strings.Split(strings.TrimSpace(last), ":")[0]))
-			return !isOutdented && slices.Contains([]string{"environment", "labels", "args"}, name)
-		}
-	}
-	return false
+	return e.Line, "this line does not line up with those above it: indent all lines of a block alike, and begin all of them with a dash, or none"
 }
 
 // bareWords returns the number of the last line that is no comment if it is neither a key nor an item, or else 0.
