@@ -28,7 +28,7 @@ func confineStack(stack *stacktypes.Config, dir string) (warnings []string, _ er
 		s := &stack.Services[i]
 		ignored, err := confineService(stack, s, dir)
 		if err != nil {
-			return nil, fmt.Errorf("services.%s.%w", s.Name, err)
+			return nil, inService(s.Name, err)
 		}
 		for _, key := range slices.Compact(ignored) {
 			s.Deploy.Labels = taskopts.AddIgnored(s.Deploy.Labels, key)
@@ -51,7 +51,7 @@ func confineService(stack *stacktypes.Config, s *stacktypes.ServiceConfig, dir s
 		ignored = append(ignored, "network_mode")
 	default:
 		if len(s.Networks) > 0 {
-			return nil, errors.New("network_mode cannot be combined with networks: remove one of them")
+			return nil, at("network_mode").Mark(errors.New("network_mode cannot be combined with networks: remove one of them"))
 		}
 		o.NetworkMode = container.NetworkMode(s.NetworkMode)
 		if stack.Networks == nil {
@@ -68,7 +68,7 @@ func confineService(stack *stacktypes.Config, s *stacktypes.ServiceConfig, dir s
 		}
 		option, err := withProfile(option, dir)
 		if err != nil {
-			return nil, fmt.Errorf("security_opt: %w", err)
+			return nil, at("security_opt").Errorf("%w", err)
 		}
 		o.SecurityOpt = append(o.SecurityOpt, option)
 	}
@@ -93,7 +93,7 @@ func liftsConfinement(option string) bool {
 func checkStackMounts(file mapping) (err error) {
 	each(file, "services.*.volumes.*.bind.recursive", func(bind mapping, key, path string) {
 		if bind[key] != "enabled" && bind[key] != "writable" {
-			err = fmt.Errorf("%s is not supported in a stack file", path)
+			err = at(path).Mark(fmt.Errorf("%s is not supported in a stack file", path))
 		}
 	})
 	return err

@@ -5,7 +5,6 @@ package compose
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -20,6 +19,8 @@ import (
 	"github.com/docker/go-units"
 
 	"satld/internal/model/facts"
+	"satld/internal/model/reason"
+	"satld/internal/model/refusal"
 )
 
 // extras are settings that the API has, but docker's conversion of a stack file lacks.
@@ -35,7 +36,7 @@ func (p *Project) addExtras() error {
 		for _, text := range s.Tmpfs {
 			m, err := parseTmpfs(text)
 			if err != nil {
-				return fmt.Errorf("services.%s.tmpfs: %s: %w", name, text, err)
+				return refusal.Refusal{Service: name, Key: "tmpfs", Value: text}.Errorf("%s: %w", text, err)
 			}
 			p.tmpfs[name] = append(p.tmpfs[name], m)
 		}
@@ -47,7 +48,11 @@ func (p *Project) addExtras() error {
 			return o.File
 		}
 		if o.Content == "" {
-			errs = append(errs, fmt.Errorf("%s: %s is empty or not set", path, cmp.Or(o.Environment, "content")))
+			empty := at(path)
+			if o.Environment != "" {
+				empty.Kind, empty.Value = reason.UnsetVariable, o.Environment
+			}
+			errs = append(errs, empty.Errorf("%s is empty or not set", cmp.Or(o.Environment, "content")))
 		}
 		content[o.Name] = o.Content
 		return os.DevNull

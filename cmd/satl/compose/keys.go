@@ -98,7 +98,7 @@ func uncutWords(line, path string) (items []any, _ error) {
 	}
 	words, err := shlex.Split(line)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, at(path).Errorf("%w", err)
 	}
 	for _, word := range words {
 		items = append(items, word)

@@ -193,37 +193,52 @@ func TestNextStepsOfRefusals(t *testing.T) {
 	}
 }
 
+// refused returns an error of the daemon about the service web.
+func refused(kind refusal.Kind, key, value string) error {
+	return refusal.Refusal{Kind: kind, Service: "web", Key: key, Value: value}.Mark(errors.New("Error response from daemon: it is refused"))
+}
+
 func TestLinesOfRefusals(t *testing.T) {
-	const labels = web + "    labels:\n      a: b\n"
+	const labels, http = web + "    labels:\n      a: b\n", "satl.health.http"
+	_, noFile := os.Open("/none/s")
 	for _, c := range []struct {
-		dir     files
-		refusal string
+		dir files
+		err error
 	}{
-		{files{base: labels + "    deploy:\n      labels:\n        satl.health.http: / #!\n"}, "services.web.deploy.labels: label satl.health.http is a container label"},
-		{files{base: labels + "    deploy:\n      labels:\n        - satl.health.http=/ #!\n"}, "services.web.labels: label satl.health.http is a container label"}, // an earlier satld
-		{files{base: labels + "      satl.health.http: /\n    deploy:\n      labels: {satl.health.http: /} #!\n"}, "services.web.deploy.labels: label satl.health.http is a container label"},
-		{files{base: labels + "      satl.health.http: /\n      satl.health.htp: / #!\n"}, "services.web.labels: unknown label satl.health.htp: did you mean the container label satl.health.http?"},
-		{files{base: labels + "      satl.health.port: x #!\n    healthcheck: {interval: 1s}\n"}, `services.web.healthcheck: label satl.health.port="x": not a port`},
-		{files{base: labels + "      satl.health.port: 1\n", override: web + "    labels:\n      - satl.health.port=x #!\n"}, `services.web.healthcheck: label satl.health.port="x": not a port`},
-		{files{base: web + "    ports:\n      - 81:81\n      - ${P:-8080}:80 #!\n"}, "services.web.ports: port '8080' is already in use by service 'other'"},
-		{files{base: web + "    ports: #!\n      - 81:80\n      - 80:82\n"}, "services.web.ports: port '80' is already in use by service 'other'"},
-		{files{base: web + "    ports: ['81:80']\n", override: web + "    ports: ['82:80']\n"}, "services.web.ports: too many"},
-		{files{base: web + "    logging:\n      driver: pigeon #!\n"}, "services.web.logging: logger: no log driver named 'pigeon'"},
-		{files{base: "services:\n  web: #!\n    image: app\n    mem_limit: 1k\n    deploy: {replicas: 1}\n"}, "services.web.deploy.resources: too little memory"},
-		{files{base: web + "    secrets: [s]\nsecrets:\n  s:\n    file: /none/s #!\n"}, "open /none/s: no such file or directory"},
-		{files{base: web}, "label traefik.http.services.web.port is odd"},
-		{files{base: web}, "web has failed\nservices.web.image: its last words"},
+		{files{base: labels + "    deploy:\n      labels:\n        satl.health.http: / #!\n"}, refused("", "deploy.labels", http)},
+		{files{base: labels + "    deploy:\n      labels:\n        - satl.health.requires=db #!\n"}, refused("", "labels", "satl.health.requires")},
+		{files{base: labels + "      satl.health.http: /\n    deploy:\n      labels: {satl.health.http: /} #!\n"}, refused("", "deploy.labels", http)},
+		{files{base: labels + "      satl.health.http: /\n      satl.health.htp: / #!\n"}, refused("", "labels", "satl.health.htp")},
+		{files{base: labels + "      satl.health.port: 1\n", override: web + "    labels:\n      - satl.health.port=x #!\n"}, refused("", "labels", "satl.health.port")},
+		{files{base: web + "    ports:\n      - 81:81\n      - ${P:-8080}:80 #!\n"}, refused("", "ports", "8080")},
+		{files{base: web + "    ports: #!\n      - 81:80\n      - 80:82\n"}, refused("", "ports", "80")},
+		{files{base: web + "    ports: ['81:80']\n", override: web + "    ports: ['82:80']\n"}, refused("", "ports", "")},
+		{files{base: web + "    volumes:\n      - ./a:/a\n      - ./data:data:ro #!\n"}, refused("", "volumes", "data")},
+		{files{base: web + "    logging:\n      driver: pigeon #!\n"}, refused("", "logging", "pigeon")},
+		{files{base: web + "    mem_limit: 512 #!\n"}, refused("", "deploy.resources.limits.memory", "")},
+		{files{base: "services:\n  web: #!\n    image: app\n    mem_limit: 1k\n    deploy: {replicas: 1}\n"}, refused("", "deploy.resources", "")},
+		{files{base: web + "    secrets: [s]\nsecrets:\n  s:\n    file: /none/s #!\n"}, noFile},
+
+		// No sentence is read: neither that of an earlier satld, nor the output of a task.
+		{files{base: labels}, errors.New("Error response from daemon: services.web.labels: unknown label a")},
+		{files{base: web}, errors.New("web has failed: services.web.image: its last words")},
 	} {
 		p, _, err := load(t, Options{}, c.dir)
 		if err != nil {
 			t.Fatal(err)
 		}
-		refusal := errors.New("Error response from daemon: " + c.refusal)
-		err = p.Locate(fmt.Errorf("nothing was deployed: %w", refusal))
-		checkLine(t, c.dir, err.Error(), c.refusal)
-		if !errors.Is(err, refusal) || p.Locate(err).Error() != err.Error() {
+		err = p.Locate(fmt.Errorf("nothing was deployed: %w", c.err))
+		checkLine(t, c.dir, err.Error(), strings.TrimPrefix(c.err.Error(), "Error response from daemon: "))
+		if !errors.Is(err, c.err) || p.Locate(err).Error() != err.Error() {
 			t.Errorf("%v has lost its cause, or gets a second line", err)
 		}
+	}
+}
+
+func TestEachOfSeveralRefusalsHasItsLine(t *testing.T) {
+	got := said(t, files{base: web + "    secrets: [a, b]\nsecrets:\n  a: {environment: NOT_SET}\n  b: {environment: NOR_THIS}\n"}, nil)
+	if !strings.Contains(got, "compose.yaml:6: secrets.a: ") || !strings.Contains(got, "compose.yaml:7: secrets.b: ") || !strings.Contains(got, "NOR_THIS=VALUE") {
+		t.Error(got)
 	}
 }
 

@@ -4,7 +4,6 @@ package compose
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -12,6 +11,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/sirupsen/logrus"
+
+	"satld/internal/model/refusal"
 )
 
 // warnOfMistakes warns about what is valid, but cannot do what its author probably wants.
@@ -20,13 +21,13 @@ func (s *Source) warnOfMistakes(model *types.Project) {
 	for _, name := range model.ServiceNames() {
 		service := model.Services[name]
 		s.lines.WarnOfOverlooked(name)
-		var warnings []string
+		var warnings []error
 		for _, other := range model.ServiceNames() {
 			warnings = append(warnings, unreachable(service, model.Services[other]), neverProbed(service, model.Services[other]))
 		}
 		for _, warning := range warnings {
-			if warning != "" {
-				s.lines.Warn("services." + name + "." + warning)
+			if warning != nil {
+				logrus.Warn(s.Locate(warning))
 			}
 		}
 	}
@@ -42,20 +43,20 @@ func (s *Source) warnOfUnknownProfiles(model *types.Project) {
 }
 
 // unreachable returns a warning if a service seems to connect to another one, with which it shares no network.
-func unreachable(s, other types.ServiceConfig) string {
+func unreachable(s, other types.ServiceConfig) error {
 	theirs := slices.Sorted(maps.Keys(other.Networks))
 	shared := slices.ContainsFunc(theirs, func(name string) bool { _, ok := s.Networks[name]; return ok })
 	if shared || len(theirs) == 0 || len(s.Networks) == 0 {
-		return ""
+		return nil
 	}
 	// A dependency may only be meant as an order, so it counts only if one of the two seems to lack the key networks.
 	on, depends := s.DependsOn[other.Name]
 	forgotten := depends && on.Condition != types.ServiceConditionCompletedSuccessfully && (onlyInDefault(s) || onlyInDefault(other))
 	if !forgotten && !namesHost(s, other.Name) {
-		return ""
+		return nil
 	}
 	all := append(slices.Sorted(maps.Keys(s.Networks)), theirs[0])
-	return fmt.Sprintf("networks: %s shares no network with %s, so it cannot connect to it. If it should, give %[1]s 'networks: [%[3]s]'", s.Name, other.Name, strings.Join(all, ", "))
+	return refusal.Refusal{Service: s.Name, Key: "networks"}.Errorf("%s shares no network with %s, so it cannot connect to it. If it should, give %[1]s 'networks: [%[3]s]'", s.Name, other.Name, strings.Join(all, ", "))
 }
 
 func onlyInDefault(s types.ServiceConfig) bool {
@@ -76,11 +77,11 @@ func namesHost(s types.ServiceConfig, host string) bool {
 
 // neverProbed returns a warning if a service waits for the health of one whose healthcheck is disabled.
 // Only the daemon knows whether an image has none.
-func neverProbed(s, other types.ServiceConfig) string {
+func neverProbed(s, other types.ServiceConfig) error {
 	hc := other.HealthCheck
 	disabled := hc != nil && (hc.Disable || slices.Equal(hc.Test, []string{"NONE"})) && !hasProbeLabel(other.Labels)
 	if !disabled || isJob(other) || s.DependsOn[other.Name].Condition != types.ServiceConditionHealthy {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("depends_on.%s: the healthcheck of %[1]s is disabled, so service_healthy waits only until it runs: give %[1]s a healthcheck with a test", other.Name)
+	return refusal.Refusal{Service: s.Name, Key: "depends_on." + other.Name}.Errorf("the healthcheck of %s is disabled, so service_healthy waits only until it runs: give %[1]s a healthcheck with a test", other.Name)
 }

@@ -8,16 +8,19 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"satld/internal/model/reason"
+	"satld/internal/model/refusal"
 )
 
 // said returns all that loading a project prints, and then what becomes of a refusal of its deploy.
-func said(t *testing.T, dir files, refusal string) string {
+func said(t *testing.T, dir files, refused error) string {
 	t.Helper()
 	p, log, err := load(t, Options{}, dir)
 	if err == nil {
 		err = p.CheckImages()
-		if refusal != "" {
-			err = errors.New(refusal)
+		if refused != nil {
+			err = refused
 		}
 		err = p.Locate(err)
 	}
@@ -31,7 +34,7 @@ func said(t *testing.T, dir files, refusal string) string {
 // A comment would end these values, so they have no mark for their line.
 func TestLinesThatYAMLJoins(t *testing.T) {
 	for _, text := range []string{"    ports:\n      -8080:80\n      -8443:443\n", "    environment:\n      A=b c\n      C=d\n"} {
-		if got := said(t, files{base: web + text}, ""); !strings.Contains(got, "compose.yaml:5: ") || !strings.Contains(got, "each with its space") {
+		if got := said(t, files{base: web + text}, nil); !strings.Contains(got, "compose.yaml:5: ") || !strings.Contains(got, "each with its space") {
 			t.Errorf("%s%s", text, got)
 		}
 	}
@@ -68,33 +71,37 @@ func TestStepsCure(t *testing.T) {
 		{web + "    depends_on:\n      db: {condition: service_healthy} #!\n" + db + "    healthcheck: {disable: true}\n", "waits only until it runs", "disable: true", "test: a"},
 	} {
 		dir := files{base: c.text, ".env": "SET=a"}
-		checkLine(t, dir, said(t, dir, ""), c.words)
+		checkLine(t, dir, said(t, dir, nil), c.words)
 		dir[base] = strings.Replace(c.text, c.old, c.new, 1)
-		if again := said(t, dir, ""); again != "" {
+		if again := said(t, dir, nil); again != "" {
 			t.Errorf("%s\n%s", dir[base], again)
 		}
 	}
 }
 
 func TestStepsOfADeploy(t *testing.T) {
-	const relative = `services.web.volumes: invalid mount config for type "bind": invalid mount path: 'data' mount path must be absolute`
-	for _, c := range []struct{ text, refusal, words string }{
-		{"    volumes:\n      - ./a:/a\n      - ./data:data:ro #!\n", relative, "must be absolute"},
-		{"    volumes: [a/b:/a] #!\n", `service web: undefined volume "a/b"`, "write ./a/b instead"},
-		{"    working_dir: app #!\n", "services.web.working_dir: the working directory 'app' is invalid, it needs to be an absolute path", "absolute path"},
-		{"    mem_limit: 512 #!\n", "services.web.deploy.resources.limits.memory: invalid memory value 512: Must be at least 4MiB", "at least 4MiB"},
-		{"    secrets: [pw] #!\nsecrets: {pw: {external: true}}\n", "service web: secret not found: pw", "satl secret create pw FILE"},
-		{"    networks: [a] #!\nnetworks: {a: {external: true}}\n", "services.web.networks: network a not found", "satl network create -d overlay --attachable a"},
-		{"    secrets: [s]\nsecrets:\n  s: {file: /none/s} #!\n", "open /none/s: no such file or directory", "Create the file"},
-		{"    deploy:\n      restart_policy:\n        condition: always #!\n", `services.web: invalid RestartCondition: "always"`, "Write any"},
+	converting := func(message string) error { return reason.OfConversion(errors.New(message)) }
+	_, noFile := os.Open("/none/s")
+	for _, c := range []struct {
+		text  string
+		err   error
+		words string
+	}{
+		{"    volumes: [a/b:/a] #!\n", converting(`service web: undefined volume "a/b"`), "write ./a/b instead"},
+		{"    secrets: [pw] #!\n", converting(`service web: undefined secret "pw"`), "file: ./pw.txt"},
+		{"    networks:\n      - default\n      - back #!\n", converting(`service web: undefined network "back"`), "\n  networks:\n    back: {}"},
+		{"    secrets: [pw] #!\nsecrets: {pw: {external: true}}\n", converting("service web: secret not found: pw"), "satl secret create pw FILE"},
+		{"    networks: [a] #!\nnetworks: {a: {external: true}}\n", refused(refusal.MissingNetwork, "networks", "a"), "satl network create -d overlay --attachable a"},
+		{"    secrets: [s]\nsecrets:\n  s: {file: /none/s} #!\n", noFile, "Create the file"},
+		{"    deploy:\n      restart_policy:\n        condition: always #!\n", refused(refusal.BadRestartCondition, "deploy.restart_policy.condition", "always"), "Write any"},
 	} {
 		dir := files{base: web + c.text}
-		checkLine(t, dir, said(t, dir, c.refusal), c.words)
+		checkLine(t, dir, said(t, dir, c.err), c.words)
 	}
 }
 
 func TestUnsetVariablesAreReportedOnce(t *testing.T) {
-	got := said(t, files{base: web + "    user: $NOT_SET\n    hostname: a${NOT_SET}$NOR_THIS\n    domainname: $$NOT_SET\n"}, "")
+	got := said(t, files{base: web + "    user: $NOT_SET\n    hostname: a${NOT_SET}$NOR_THIS\n    domainname: $$NOT_SET\n"}, nil)
 	for words, want := range map[string]int{`compose.yaml:4, compose.yaml:5: The "NOT_SET"`: 1, "is not set": 2, "write $$": 1} {
 		if strings.Count(got, words) != want {
 			t.Errorf("want %q %d times in\n%s", words, want, got)
@@ -112,23 +119,23 @@ func TestMistakesInEnvFiles(t *testing.T) {
 	} {
 		for _, name := range []string{".env", "a.env"} {
 			dir := files{base: web + "    env_file: " + name + "\n", name: "# $word\nA=1\n" + line + "\nC=3\n"}
-			got := said(t, dir, "")
+			got := said(t, dir, nil)
 			if !strings.Contains(got, name+":3: ") || !strings.Contains(got, words) || strings.Contains(got, "hunter2") || words != "single quotes" && strings.Count(got, words) != 1 {
 				t.Errorf("%s in %s: %s", line, name, got)
 			}
 		}
 	}
-	if got := said(t, files{base: web + "    env_file: a.env\n", "a.env": "B='a$word${a'\n"}, ""); got != "" {
+	if got := said(t, files{base: web + "    env_file: a.env\n", "a.env": "B='a$word${a'\n"}, nil); got != "" {
 		t.Error(got)
 	}
-	if got := said(t, files{base: web + "    env_file: .env\n", ".env.example": ""}, ""); !strings.Contains(got, "Copy .env.example to .env") {
+	if got := said(t, files{base: web + "    env_file: .env\n", ".env.example": ""}, nil); !strings.Contains(got, "Copy .env.example to .env") {
 		t.Error(got)
 	}
 }
 
 func TestComposeFileNearby(t *testing.T) {
 	for name, want := range map[string]string{"docker-compose.yml.txt": "Found docker-compose.yml.txt.", "a.yaml": "with --file"} {
-		if got := said(t, files{name: web}, ""); !strings.Contains(got, want) {
+		if got := said(t, files{name: web}, nil); !strings.Contains(got, want) {
 			t.Errorf("%s: %s", name, got)
 		}
 	}

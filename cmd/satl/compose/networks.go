@@ -36,7 +36,8 @@ func (p *Project) spanNodes() {
 				continue
 			}
 			if instead := insteadOfBridgeOption(option, n.DriverOpts[option]); instead != "" {
-				p.unprotected[name] = fmt.Errorf("networks.%s.driver_opts.%s restricts a bridge, but the networks of a project span nodes\n%s", name, option, instead)
+				key := "networks." + name + ".driver_opts." + option
+				p.unprotected[name] = at(key).Mark(fmt.Errorf("%s restricts a bridge, but the networks of a project span nodes\n%s", key, instead))
 			}
 			delete(n.DriverOpts, option)
 			logrus.Warnf("networks.%s.driver_opts: %s has no effect on a network that spans nodes", name, option)

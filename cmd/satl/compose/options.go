@@ -16,6 +16,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/internal/host/platform"
+	"satld/internal/model/refusal"
 	"satld/internal/model/taskopts"
 )
 
@@ -33,7 +34,7 @@ func (p *Project) adaptModel() error {
 		p.setNetworkMode(&s)
 		p.inheritProbe(&s)
 		if err := cmp.Or(p.labelOptions(&s), labelPlatform(&s)); err != nil {
-			return fmt.Errorf("services.%s.%w", name, err)
+			return inService(name, err)
 		}
 		if s.Entrypoint != nil && len(s.Entrypoint) == 0 {
 			s.Entrypoint = types.ShellCommand{""} // which clears the image's
@@ -82,7 +83,7 @@ func (p *Project) labelOptions(s *types.ServiceConfig) error {
 	for _, option := range s.SecurityOpt {
 		option, err := withProfile(option, p.model.WorkingDir)
 		if err != nil {
-			return fmt.Errorf("security_opt: %w", err)
+			return at("security_opt").Errorf("%w", err)
 		}
 		o.SecurityOpt = append(o.SecurityOpt, option)
 	}
@@ -97,7 +98,7 @@ func addOptions(labels types.Labels, o taskopts.Options) error {
 		return nil
 	}
 	if labels[taskopts.Label] != "" {
-		return fmt.Errorf("labels: %s cannot be combined with the keys that it stands for", taskopts.Label)
+		return refusal.Refusal{Key: "labels", Value: taskopts.Label}.Errorf("%s cannot be combined with the keys that it stands for", taskopts.Label)
 	}
 	labels[taskopts.Label] = own
 	return nil
@@ -138,7 +139,7 @@ func labelPlatform(s *types.ServiceConfig) error {
 	}
 	parsed, err := platforms.Parse(s.Platform)
 	if err != nil {
-		return fmt.Errorf("platform: %w", err)
+		return at("platform").Errorf("%w", err)
 	}
 	s.Labels[platform.ImageLabel] = cmp.Or(s.Labels[platform.ImageLabel], parsed.OS+"/"+parsed.Architecture)
 	return nil

@@ -51,7 +51,7 @@ func addressesAsLabel(env template.Mapping, parts ...mapping) error {
 	for _, part := range parts {
 		later, err := takeAddresses(part, env)
 		if err != nil {
-			return fmt.Errorf("ports: %w", err)
+			return at("ports").Errorf("%w", err)
 		}
 		replaced := func(b portaddr.Binding) bool { // the loader merges ports by their published number
 			return slices.ContainsFunc(later, func(o portaddr.Binding) bool { return o.Published == b.Published })
@@ -60,7 +60,7 @@ func addressesAsLabel(env template.Mapping, parts ...mapping) error {
 	}
 	value, err := portaddr.Format(all)
 	if err != nil {
-		return fmt.Errorf("ports: %w", err)
+		return at("ports").Errorf("%w", err)
 	}
 	for i, part := range parts {
 		if value != "" && (i == 0 || labelsOf(section(part, "deploy"))[portaddr.Label] != nil) { // a later one replaces the first

@@ -78,7 +78,7 @@ func (s *Source) load(ctx context.Context, services []string) (*Project, error) 
 	}
 	p.Invalid = s.lines.OfLoader(err)
 	why := p.Invalid.Error()
-	if kind, _ := reason.MistakeOf(err.Error()); kind.IsUndeclared() { // the deploy refuses it too, and has the next step
+	if reason.SubjectOf(err.Error()).IsUndeclared() { // the deploy refuses it too, and has the next step
 		why, _, _ = strings.Cut(why, "\n")
 	}
 	logrus.Warnf("the file is read as by 'satl stack deploy', because Compose refuses it: %s", why)
@@ -108,9 +108,6 @@ func (s *Source) loadModel(ctx context.Context, services []string) (_ *types.Pro
 	details.Environment = details.Environment.Clone() // the loader sets its form of the name
 	file, err := loader.LoadModelWithContext(ctx, details, options...)
 	if err != nil {
-		if reason.UnknownKey.Caused(err) {
-			return nil, fmt.Errorf("%s is no key of Compose", strings.TrimSuffix(err.Error(), reason.UnknownKey.String()))
-		}
 		return nil, err
 	}
 	file["name"] = s.Name

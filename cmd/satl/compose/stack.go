@@ -24,6 +24,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"satld/cmd/satl/internal/fileline"
+	"satld/internal/model/refusal"
 	"satld/internal/model/taskopts"
 )
 
@@ -206,10 +207,10 @@ func droppedByStacks(file mapping, ignored map[string][]string) (warnings []stri
 func (p *Project) CheckImages() error {
 	for _, s := range p.Stack.Services {
 		if s.Image == "" {
-			return fmt.Errorf("services.%s has no image", s.Name)
+			return refusal.Refusal{Service: s.Name}.Mark(fmt.Errorf("services.%s has no image", s.Name))
 		}
 		if _, err := reference.ParseAnyReference(s.Image); err != nil {
-			return fmt.Errorf("services.%s.image: %q: %w", s.Name, s.Image, err)
+			return refusal.Refusal{Service: s.Name, Key: "image"}.Errorf("%q: %w", s.Image, err)
 		}
 	}
 	return nil

@@ -16,6 +16,8 @@ import (
 
 	"satld/cmd/satl/internal/fileline"
 	"satld/internal/model/depends"
+	"satld/internal/model/reason"
+	"satld/internal/model/refusal"
 )
 
 // mapping is a part of a parsed Compose file.
@@ -55,7 +57,7 @@ func mergeAddresses(files []mapping) error {
 	}
 	for _, service := range slices.Sorted(maps.Keys(parts)) {
 		if err := addressesAsLabel(os.LookupEnv, parts[service]...); err != nil {
-			return fmt.Errorf("services.%s.%w", service, err)
+			return inService(service, err)
 		}
 	}
 	return nil
@@ -75,7 +77,7 @@ func asStackFile(file mapping, env template.Mapping) (warnings []string, err err
 		for _, translate := range []func(mapping) (string, error){dropBuild, order, restartAsPolicy, limitsAsDeploy} {
 			warning, err := translate(service)
 			if err != nil {
-				return nil, fmt.Errorf("services.%s.%w", name, err)
+				return nil, inService(name, err)
 			}
 			if warning == "" {
 				continue
@@ -84,7 +86,7 @@ func asStackFile(file mapping, env template.Mapping) (warnings []string, err err
 			noteIgnored(service, warning)
 		}
 		if err := addressesAsLabel(env, service); err != nil {
-			return nil, fmt.Errorf("services.%s.%w", name, err)
+			return nil, inService(name, err)
 		}
 		// Names resolve to tasks in both modes, but SwarmKit publishes no ingress ports in this one.
 		if deploy, _ := service["deploy"].(mapping); deploy["endpoint_mode"] == "dnsrr" && hasIngressPort(service) {
@@ -144,9 +146,9 @@ func dependenciesAsOrder(service, services mapping) (warning string, err error) 
 		case on["condition"] == nil, on["condition"] == "service_started", on["required"] == false:
 			warning = noEffect
 		case on["condition"] != "service_healthy":
-			return "", fmt.Errorf("depends_on.%s: condition %v is not supported in a stack file", name, on["condition"])
+			return "", at("depends_on."+name).Errorf("condition %v is not supported in a stack file", on["condition"])
 		case services[name] == nil:
-			return "", fmt.Errorf("depends_on.%s: the file has no such service", name)
+			return "", refusal.Refusal{Kind: reason.UnknownDependency, Key: "depends_on." + name, Value: name}.Errorf("the file has no such service")
 		default:
 			addToLabel(section(service, "deploy"), depends.LabelAfter, name)
 		}
@@ -196,7 +198,7 @@ func limitsAsDeploy(service mapping) (warning string, err error) {
 			parent = section(parent, path[0])
 		}
 		if old := parent[path[0]]; old != nil && fmt.Sprint(old) != fmt.Sprint(value) {
-			return "", fmt.Errorf("%s differs from deploy.%s: remove one of them", k.from, k.to)
+			return "", at(k.from).Mark(fmt.Errorf("%s differs from deploy.%s: remove one of them", k.from, k.to))
 		}
 		parent[path[0]] = value
 	}
@@ -226,7 +228,7 @@ func restartAsPolicy(service mapping) (warning string, err error) {
 	case strings.Contains(value, "$"): // the loader replaces variables later
 		return "restart has no effect with a variable: use deploy.restart_policy", nil
 	default:
-		return "", fmt.Errorf("restart: invalid value %q: must be no, always, unless-stopped or on-failure[:N]", value)
+		return "", at("restart").Errorf("invalid value %q: must be no, always, unless-stopped or on-failure[:N]", value)
 	}
 	return "", nil
 }

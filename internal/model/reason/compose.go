@@ -4,24 +4,30 @@ package reason
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
+
+	"satld/internal/model/refusal"
 )
 
-// Subject is the part of a Compose file that a message is about. The loaders and the daemon name it only in their texts.
+// Subject is what an error about a Compose file says.
 type Subject struct {
-	// Path is like services.web.ports.0. A star stands for any key, and [] for any item. It is "" if only Opens is known.
-	Path    string
-	Unknown bool     // the schema does not have the last key of Path
-	Values  []string // what the message quotes
-	Labels  []string // the labels of satld that it names
-	Opens   string   // a file that is missing or cannot be read
-	File    string   // the file that was being validated
-	// Interpolating is set if the message is about the variables of one file, before the files are merged.
+	// In the key of the Refusal, a star stands for any key, and [] for any item.
+	refusal.Refusal
+	Values []string // what may be written under that key
+	Unread string   // a file that is missing or cannot be read
+	File   string   // the file that was being validated
+	// Interpolating is set if the error is about the variables of one file, before the files are merged.
 	Interpolating bool
-	// Text is the message without the lead-ins that a line number makes needless.
-	Text string
+	// Text is the message, and Short is that without the lead-ins that a line number makes needless.
+	Text, Short string
+}
+
+// IsUndeclared reports whether a service uses something that its file does not declare. In a stack file, only the deploy notices.
+func (s Subject) IsUndeclared() bool {
+	return slices.Contains([]refusal.Kind{UndeclaredVolume, UndeclaredNetwork, UndeclaredSecret, UndeclaredConfig}, s.Kind)
 }
 
 type subjectForm struct {
@@ -42,13 +48,11 @@ var subjectForms = sync.OnceValue(func() []subjectForm {
 		return f
 	}
 	return []subjectForm{
-		unknown(`([^:]+) is no key of Compose`, "$1"),
+		unknown(`([^:]+) false schema$`, "$1"),
 		unknown(`(?:\(root\) | )?[Aa]dditional propert(?:y |ies ')([^']+?)(?:'| is not allowed)`, "$1"),
 		unknown(`(\S+) [Aa]dditional propert(?:y |ies ')([^']+?)(?:'| is not allowed)`, "$1.$2"),
 		form(`(?:error while interpolating|invalid interpolation format for) (\S+?)(?:: |\.$)`, "$1", ""),
 		form(`services\.(\S+): can't set container_name and `, "services.$1.container_name", ""),
-		form(`services\.(\S+): invalid RestartCondition`, "services.$1.deploy.restart_policy.condition", ""),
-		form(`'?`+path+` or configs`, "$1.either", ""),
 		form(`(?:non-string key in |cannot override |service (?:volume|device|ports) )?'?`+path, "$1", ""),
 		form(`((?:services|networks|volumes|secrets|configs|name|version)) must be a`, "$1", ""),
 		form(`service "(\S+)" refers to undefined (network|volume|secret|config) (\S+):`, "services.$1.${2}s", "$3"),
@@ -65,56 +69,55 @@ var subjectForms = sync.OnceValue(func() []subjectForm {
 		form(`invalid ranges specified .* and (\S+)`, "services.*.ports", "$1"),
 		form(`no port specified: (.*)<empty>`, "services.*.ports", "$1"),
 		form(`invalid spec: (\S+): `, "services.*.volumes", "$1"),
-		form(`external network ([^\s:]+)`, "networks.$1", ""),
 	}
 })
 
-var subjectParts = sync.OnceValue(func() (p struct{ validating, quoted, label, opens *regexp.Regexp }) {
-	p.validating = regexp.MustCompile(`validating (.+?): +`)
-	p.quoted = regexp.MustCompile(`"([^"]+)"|'([^' ]+)'|required variable (\w+)`)
-	p.label = regexp.MustCompile(`\bsatl\.[\w.-]*\w`)
-	p.opens = regexp.MustCompile(`(?:^|: )(?:open|stat|read) (.+?): [a-z ]+$`)
-	return p
-})
+var (
+	validating = regexp.MustCompile(`validating (.+?): +`)
+	quoted     = regexp.MustCompile(`"([^"]+)"|'([^' ]+)'|required variable (\w+)`)
+)
 
 // LoaderLines returns the lines of a loader's error, without the heading of a list of errors.
 func LoaderLines(message string) []string {
 	return strings.Split(strings.TrimPrefix(message, "decoding failed due to the following error(s):\n\n"), "\n")
 }
 
-// SubjectOf returns what one line of a message is about.
-func SubjectOf(message string) (s Subject, found bool) {
-	parts := subjectParts()
-	s.Text = strings.Replace(message, "Error response from daemon: ", "", 1)
-	if m := parts.validating.FindStringSubmatch(s.Text); m != nil {
-		s.File, s.Text = m[1], strings.Replace(s.Text, m[0], "", 1)
+// SubjectOf reads one line of an error of compose-go or of docker's loader. Their errors have the key only in their texts.
+func SubjectOf(message string) (s Subject) {
+	s.Kind, s.Value = recognize(mistakeForms(), message)
+	text := message
+	if m := validating.FindStringSubmatch(text); m != nil {
+		s.File, text = m[1], strings.Replace(text, m[0], "", 1)
 	}
-	s.Text = strings.ReplaceAll(s.Text, "\U0001F47B", ".") // compose-go's stand-in for a dot in a key
-	if m := parts.opens.FindStringSubmatch(s.Text); m != nil {
-		s.Opens = m[1]
-	}
-	s.Labels = parts.label.FindAllString(s.Text, -1)
-	s.Interpolating = strings.Contains(s.Text, "error while interpolating ") || strings.Contains(s.Text, "invalid interpolation format ")
+	text = strings.ReplaceAll(text, "\U0001F47B", ".") // compose-go's stand-in for a dot in a key
+	s.Text, s.Short = plain(message), plain(text)
+	s.Interpolating = strings.Contains(text, "error while interpolating ") || strings.Contains(text, "invalid interpolation format ")
 	for _, f := range subjectForms() {
-		at := f.FindStringSubmatchIndex(s.Text)
+		at := f.FindStringSubmatchIndex(text)
 		if at == nil {
 			continue
 		}
-		s.Path, s.Unknown = dotted(string(f.ExpandString(nil, f.path, s.Text, at))), f.unknown
-		if plain, err := strconv.Unquote(`"` + s.Path + `"`); err == nil && f.unknown { // the schema escapes invisible characters
-			s.Path = plain
+		s.Key = dotted(string(f.ExpandString(nil, f.path, text, at)))
+		if f.unknown {
+			s.Kind = UnknownKey
+		}
+		if unescaped, err := strconv.Unquote(`"` + s.Key + `"`); err == nil && f.unknown { // the schema escapes invisible characters
+			s.Key = unescaped
 		}
 		if f.value != "" {
-			s.Values = []string{string(f.ExpandString(nil, f.value, s.Text, at))}
-			return s, true
+			s.Values = []string{string(f.ExpandString(nil, f.value, text, at))}
+			return s
 		}
-		for _, m := range parts.quoted.FindAllStringSubmatch(s.Text[at[1]:], -1) {
+		for _, m := range quoted.FindAllStringSubmatch(text[at[1]:], -1) {
 			s.Values = append(s.Values, m[1]+m[2]+m[3])
 		}
-		return s, true
+		return s
 	}
-	return s, s.Opens != ""
+	return s
 }
+
+// OfConversion adds its refusal to an error of docker's conversion of a stack to services.
+func OfConversion(err error) error { return SubjectOf(err.Error()).Mark(err) }
 
 // dotted turns services[web].ports[0] into services.web.ports.0.
 func dotted(path string) string {

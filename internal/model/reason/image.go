@@ -31,17 +31,17 @@ const (
 )
 
 // wording is how other programs say something. Its first group, if any, is the name that this is about.
-type wording[Kind ~int] struct {
+type wording[Kind comparable] struct {
 	kind Kind
 	*regexp.Regexp
 }
 
-func worded[Kind ~int](kind Kind, pattern string) wording[Kind] {
+func worded[Kind comparable](kind Kind, pattern string) wording[Kind] {
 	return wording[Kind]{kind, regexp.MustCompile(pattern)}
 }
 
-// recognize returns the kind of the first wording that matches, or 0.
-func recognize[Kind ~int](all []wording[Kind], message string) (kind Kind, name string) {
+// recognize returns the kind of the first wording that matches, or the zero value.
+func recognize[Kind comparable](all []wording[Kind], message string) (kind Kind, name string) {
 	for _, w := range all {
 		if m := w.FindStringSubmatch(message); len(m) > 1 {
 			return w.kind, m[1]
@@ -49,7 +49,7 @@ func recognize[Kind ~int](all []wording[Kind], message string) (kind Kind, name 
 			return w.kind, ""
 		}
 	}
-	return 0, ""
+	return kind, ""
 }
 
 var lookups = sync.OnceValue(func() []wording[Lookup] {

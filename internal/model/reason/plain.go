@@ -21,6 +21,7 @@ var rewordings = sync.OnceValue(func() []rewording {
 		as(` additional properties '([^']+)'.* not allowed`, ".$1 is no key of Compose"),
 		as(`(^|: )(?:\(root\) )?Additional property `, "$1"),
 		as(` Additional property `, "."),
+		as(` false schema$`, " is no key of Compose"),
 		as(`must be a array`, "must be a list"),
 		as(`must be a boolean, null, number or string`, "must be a single value"),
 		as(`must be a mapping or null`, "must be a mapping"),
@@ -38,8 +39,8 @@ var rewordings = sync.OnceValue(func() []rewording {
 	}
 })
 
-// Plain returns one line of a message about a Compose file without the jargon of the libraries.
-func Plain(message string) string {
+// plain returns one line of a message about a Compose file without the jargon of the libraries.
+func plain(message string) string {
 	for _, r := range rewordings() {
 		message = r.ReplaceAllString(message, r.plain)
 	}

@@ -42,7 +42,6 @@ const (
 	UAPIPortInUse    // wireguard-go answered wgctrl with Linux's EADDRINUSE
 	NoSpace          // a write failed with ENOSPC
 	BadCertificate   // crypto/tls does not trust a server
-	UnknownKey       // compose-go does not know a key, whose path precedes the text
 )
 
 // table has the text of each reason, and where in a message it stands.
@@ -71,7 +70,6 @@ var table = [...]struct {
 	UAPIPortInUse:    {"errno=-98", strings.HasSuffix},
 	NoSpace:          {"no space left on device", strings.Contains},
 	BadCertificate:   {"failed to verify certificate", strings.Contains},
-	UnknownKey:       {" false schema", strings.HasSuffix},
 }
 
 // String returns the text that a writer puts into its message.

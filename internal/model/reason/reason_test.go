@@ -42,8 +42,7 @@ func TestMessages(t *testing.T) {
 		"no matching manifest for linux/amd64 in the manifest list entries of web:1": {NoMatchingManifest},
 		syscall.ENOSPC.Error():                                                       {NoSpace},
 		new(tls.CertificateVerificationError).Error():                                {BadCertificate},
-		noPort.Error():                    {MissingPort},
-		"services.web.imgae false schema": {UnknownKey},
+		noPort.Error(): {MissingPort},
 	} {
 		for r := range Reason(len(table)) {
 			gives := slices.Contains(want, r)

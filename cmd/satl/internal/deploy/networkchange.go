@@ -14,6 +14,7 @@ import (
 	"github.com/docker/docker/api/types/network"
 
 	"satld/internal/model/dockerlabel"
+	"satld/internal/model/refusal"
 	"satld/internal/model/remedy"
 )
 
@@ -30,8 +31,8 @@ const (
 // checkOwnNetwork returns an error if a file declares a network differently from the one that exists. Networks cannot be changed.
 func (p *Plan) checkOwnNetwork(key string, have network.Summary, wanted network.CreateOptions) error {
 	if changed := changedSettings(have, wanted, p.compose); len(changed) > 0 {
-		return fmt.Errorf("networks.%s.%s: network %s exists with other settings (%s), and a network cannot be changed\n%s",
-			key, changed[0], have.Name, strings.Join(changed, ", "), p.replaceNetwork(have, wanted))
+		return refusal.Refusal{Key: "networks." + key + "." + changed[0]}.Errorf("network %s exists with other settings (%s), and a network cannot be changed\n%s",
+			have.Name, strings.Join(changed, ", "), p.replaceNetwork(have, wanted))
 	}
 	if lacksAuxAddresses(have, wanted) {
 		p.daemon.warn("network %s keeps its old aux_addresses, so tasks can get the new ones. %s", have.Name, p.replaceNetwork(have, wanted))
@@ -48,8 +49,8 @@ func (p *Plan) checkOwnNetwork(key string, have network.Summary, wanted network.
 // checkSharedNetwork returns an error if a network that the stack has not created lacks a protection that the file asks for.
 func checkSharedNetwork(key string, have network.Summary, wanted network.CreateOptions) error {
 	lacks := func(path, what string) error {
-		return fmt.Errorf("networks.%s.%s: network %s is not %s, and this project has not created it\n"+
-			"Use a network that is %[4]s, or remove that setting from the file", key, path, have.Name, what)
+		return refusal.Refusal{Key: "networks." + key + "." + path}.Errorf("network %s is not %s, and this project has not created it\n"+
+			"Use a network that is %[2]s, or remove that setting from the file", have.Name, what)
 	}
 	if wanted.Internal && !have.Internal {
 		return lacks("internal", "internal")

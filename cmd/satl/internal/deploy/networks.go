@@ -14,6 +14,7 @@ import (
 	"github.com/docker/docker/api/types/network"
 
 	"satld/internal/model/dockerlabel"
+	"satld/internal/model/refusal"
 )
 
 // existingNetworks are the networks of a stack that a deploy need not create.
@@ -82,16 +83,17 @@ func (p *Plan) externalNetworks(ctx context.Context, file *composetypes.Config) 
 		if !declared.External.External || !container.NetworkMode(name).IsUserDefined() {
 			continue
 		}
+		inFile := refusal.Refusal{Key: "networks." + key}
 		n, err := p.daemon.NetworkInspect(ctx, name, network.InspectOptions{})
 		if err != nil {
-			return nil, fmt.Errorf("external network %s: %w", name, err)
+			return nil, inFile.Mark(fmt.Errorf("external network %s: %w", name, err))
 		}
 		if err := checkSharedNetwork(key, n, network.CreateOptions{Internal: declared.Internal, Options: declared.DriverOpts}); err != nil {
 			return nil, err
 		}
 		if n.Scope != "swarm" && !p.compose {
-			return nil, fmt.Errorf("external network %s has the scope %s, but a stack needs the scope swarm: "+
-				"create it with 'satl network create -d overlay --attachable %[1]s'", name, n.Scope)
+			return nil, inFile.Mark(fmt.Errorf("external network %s has the scope %s, but a stack needs the scope swarm: "+
+				"create it with 'satl network create -d overlay --attachable %[1]s'", name, n.Scope))
 		}
 		found = append(found, n)
 	}

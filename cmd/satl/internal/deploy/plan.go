@@ -26,6 +26,7 @@ import (
 	"satld/api/satl"
 	"satld/internal/host/display"
 	"satld/internal/model/dockerlabel"
+	"satld/internal/model/reason"
 	"satld/internal/util/escape"
 )
 
@@ -133,7 +134,7 @@ func checkedPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 	p.secrets, p.configs = secrets, configs
 	specs, err := convert.Services(ctx, namespace, stack.File, withDeclared{d.APIClient, secrets, configs})
 	if err != nil {
-		return nil, err
+		return nil, reason.OfConversion(err)
 	}
 	networks, _ := convert.Networks(namespace, stack.File.Networks, usedNetworks(stack.File))
 	var checked satl.Stack

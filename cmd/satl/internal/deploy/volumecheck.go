@@ -18,6 +18,7 @@ import (
 	"satld/cmd/satl/internal/typo"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/facts"
+	"satld/internal/model/refusal"
 	"satld/internal/model/remedy"
 	"satld/internal/model/volumeapi"
 )
@@ -144,7 +145,7 @@ func (c volumeCheck) checkExternal(ctx context.Context, use volumeUse) error {
 	if !volumeapi.IsTemplate(use.source) {
 		steps += ", or run " + remedy.Command("volume", "create", use.source)
 	}
-	return fmt.Errorf("volumes.%s: %s\n%s", use.key, problem, steps+".")
+	return refusal.Refusal{Key: "volumes." + use.key}.Errorf("%s\n%s", problem, steps+".")
 }
 
 func (use volumeUse) matches(v volumeapi.Volume) bool {
@@ -201,8 +202,8 @@ func (c volumeCheck) checkOptions(use volumeUse) error {
 			}
 		}
 		if len(changed) > 0 {
-			return fmt.Errorf("volumes.%s.driver_opts: volume %s on %s exists with other options (%s)\n%s",
-				use.key, v.Name, v.Node, describeOptions(v, changed), changeOptions(v, changed))
+			return refusal.Refusal{Key: "volumes." + use.key + ".driver_opts"}.Errorf("volume %s on %s exists with other options (%s)\n%s",
+				v.Name, v.Node, describeOptions(v, changed), changeOptions(v, changed))
 		}
 	}
 	return nil

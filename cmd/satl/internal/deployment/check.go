@@ -4,20 +4,20 @@ package deployment
 
 import (
 	"cmp"
-	"fmt"
 	"strings"
 
 	composetypes "github.com/docker/cli/cli/compose/types"
 
 	"satld/cmd/satl/compose"
 	"satld/internal/model/facts"
+	"satld/internal/model/refusal"
 )
 
 // checkProject returns an error if a service has no image, would lose the protection of a network, or cannot complete although others wait for that.
 func checkProject(p *compose.Project) error {
 	for _, s := range p.Stack.Services {
 		if p.AwaitsCompletion(s.Name) && !canComplete(s.Deploy) {
-			return fmt.Errorf("services.%s: others wait until it has completed, so it cannot be global, always restart, or have a failure_action other than continue", s.Name)
+			return refusal.Refusal{Service: s.Name}.Errorf("others wait until it has completed, so it cannot be global, always restart, or have a failure_action other than continue")
 		}
 	}
 	return cmp.Or(p.CheckImages(), p.CheckNetworks())

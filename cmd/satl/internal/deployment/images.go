@@ -17,6 +17,7 @@ import (
 	"satld/cmd/satl/internal/output"
 	"satld/cmd/satl/internal/projectimage"
 	"satld/internal/host/display"
+	"satld/internal/model/refusal"
 )
 
 // provideImages builds what a deploy needs, and returns the pull policies of its services.
@@ -48,9 +49,9 @@ func (d Deployment) provideImages(ctx context.Context, p *compose.Project, deplo
 		case built[image.Name]: // perhaps by another service
 			image.Pull = deploy.PullPolicy{Never: true}
 		case missing && image.CanBuild():
-			return nil, fmt.Errorf("services.%s: this node has no image %s, and --no-build forbids building it", image.Service, image.Name)
+			return nil, refusal.Refusal{Service: image.Service}.Errorf("this node has no image %s, and --no-build forbids building it", image.Name)
 		case missing:
-			return nil, fmt.Errorf("services.%s: this node has no image %s, and --pull or pull_policy forbids pulling it", image.Service, image.Name)
+			return nil, refusal.Refusal{Service: image.Service}.Errorf("this node has no image %s, and --pull or pull_policy forbids pulling it", image.Name)
 		}
 		image.Pull.Quiet = o.QuietPull
 		policies[image.Service] = image.Pull

@@ -10,6 +10,8 @@ import (
 	"github.com/agext/levenshtein"
 	"github.com/compose-spec/compose-go/v2/schema"
 	"github.com/compose-spec/compose-go/v2/tree"
+
+	"satld/internal/model/reason"
 )
 
 // maxTypos is the edit distance up to which a key is taken for a misspelled one.
@@ -24,7 +26,7 @@ func isSection(key string) bool {
 
 // outdentedKey returns the service of the subject if it has the name of a service's key, and nothing to run.
 func (s search) outdentedKey() (_ node, ok bool) {
-	path := strings.Split(s.Path, ".")
+	path := strings.Split(s.Path(), ".")
 	if len(path) < 2 || path[0] != "services" || s.Interpolating || !slices.Contains(schema.AttributePaths(), tree.Path(ofService+path[1])) {
 		return node{}, false
 	}
@@ -39,15 +41,15 @@ func isService(keys []node) bool {
 	return slices.ContainsFunc(keys, func(n node) bool { return slices.Contains([]string{"image", "build", "extends"}, n.name()) })
 }
 
-// advice returns the end of a message about an unknown or misplaced key, or "". below are the keys of its value.
-func (s search) advice(below []node) string {
-	if !s.Unknown {
+// keyAdvice returns the end of a message about an unknown or misplaced key, or "". below are the keys of its value.
+func (s search) keyAdvice(below []node) string {
+	if s.Kind != reason.UnknownKey {
 		return ""
 	}
-	if strings.Contains(s.Path, noBreakSpace) {
+	if strings.Contains(s.Path(), noBreakSpace) {
 		return ": it" + hasNoBreakSpace
 	}
-	path := strings.Split(s.Path, ".")
+	path := strings.Split(s.Path(), ".")
 	for i, part := range path {
 		if _, err := strconv.Atoi(part); err == nil {
 			path[i] = tree.PathMatchList

@@ -4,9 +4,8 @@ package fileline
 
 import (
 	"errors"
+	"io/fs"
 	"strings"
-
-	"github.com/sirupsen/logrus"
 
 	"satld/internal/model/reason"
 	"satld/internal/model/refusal"
@@ -35,68 +34,97 @@ func (f *Files) ofLoader(err error, unmerged bool) error {
 		return located{err, text}
 	}
 	var lines []string
-	for _, line := range reason.LoaderLines(err.Error()) {
-		lines = append(lines, f.locate(line, unmerged, true))
+	for _, subject := range subjectsOf(err) {
+		lines = append(lines, search{f, subject, unmerged || subject.Interpolating}.explainLoading())
 	}
 	return located{err, strings.Join(lines, "\n")}
 }
 
-// OfDeploy adds a line to an error about a project that has loaded, such as a refusal of the daemon.
+// OfDeploy adds a line to an error about a project that has loaded, if it has a refusal or is about a file.
 func (f *Files) OfDeploy(err error) error {
 	if err == nil || errors.As(err, new(located)) {
 		return err
 	}
-	first, _, _ := strings.Cut(err.Error(), "\n") // the others may have the output of a task
-	text := f.locate(first, false, false)
-	if text == first {
+	s := search{Files: f, Subject: subjectOf(err)}
+	text := s.explain()
+	if lines := s.Advice.Lines(); len(lines) > 1 { // its YAML gets a line for each key
+		text = strings.Replace(text, s.InlineAdvice(), strings.Join(lines, "\n"), 1)
+	}
+	if text == err.Error() {
 		return err
 	}
-	if r := refusal.Of(err); len(r.Advice.Lines()) > 1 { // its YAML gets a line for each key
-		text = strings.Replace(text, r.InlineAdvice(), strings.Join(r.Advice.Lines(), "\n"), 1)
-	}
-	return located{err, text + strings.TrimPrefix(err.Error(), first)}
+	return located{err, text}
 }
 
-// Warn logs a warning that begins with the path of a key, with its line.
-func (f *Files) Warn(message string) { logrus.Warn(f.locate(message, false, false)) }
-
-func (f *Files) locate(message string, unmerged, loading bool) string {
-	subject, ok := reason.SubjectOf(message)
-	switch {
-	case len(f.given) == 0, !ok && !loading:
-		return message
-	case !ok:
-		return reason.Plain(message) + f.nextStep(message)
+// subjectOf returns the subject of an error from its types.
+func subjectOf(err error) reason.Subject {
+	s := reason.Subject{Refusal: refusal.Of(err), Text: err.Error()}
+	s.Short = strings.Replace(s.Text, "Error response from daemon: ", "", 1)
+	if s.Value != "" {
+		s.Values = []string{s.Value}
 	}
-	s := search{f, subject, unmerged || subject.Interpolating}
-	if service, ok := s.outdentedKey(); ok && loading {
-		text := service.at() + ": " + service.name() + " is read as the name of a service: if it is a key of the service above, indent it like the other keys"
-		if isSection(service.name()) {
-			text += ". If it declares " + service.name() + ", begin the line without spaces"
+	return withFile(s, err)
+}
+
+// subjectsOf returns a subject for each part of an error of loading. Only the errors of the libraries are read as text.
+func subjectsOf(err error) (all []reason.Subject) {
+	if refusal.Of(err).Path() == "" {
+		for _, line := range reason.LoaderLines(err.Error()) {
+			all = append(all, withFile(reason.SubjectOf(line), err))
 		}
-		return text
+		return all
+	}
+	joined, ok := err.(interface{ Unwrap() []error }) //nolint:errorlint // the text of a wrapper belongs to no single part
+	if !ok {
+		return []reason.Subject{subjectOf(err)}
+	}
+	for _, part := range joined.Unwrap() {
+		all = append(all, subjectOf(part))
+	}
+	return all
+}
+
+// withFile adds the file that an error could not read.
+func withFile(s reason.Subject, err error) reason.Subject {
+	unread, ok := errors.AsType[*fs.PathError](err)
+	if !ok {
+		return s
+	}
+	s.Unread = unread.Path
+	if s.Kind == "" && errors.Is(unread, fs.ErrNotExist) {
+		s.Kind, s.Value = reason.MissingFile, unread.Path
+	}
+	return s
+}
+
+// explainLoading is explain for a file that does not load, whose indentation may be the real mistake.
+func (s search) explainLoading() string {
+	service, ok := s.outdentedKey()
+	if !ok {
+		return s.explain()
+	}
+	text := service.at() + ": " + service.name() + " is read as the name of a service: if it is a key of the service above, indent it like the other keys"
+	if isSection(service.name()) {
+		text += ". If it declares " + service.name() + ", begin the line without spaces"
+	}
+	return text
+}
+
+// explain returns the message with its line and its next step.
+func (s search) explain() string {
+	if len(s.given) == 0 {
+		return s.Text
 	}
 	n, ok := s.find()
-	step := ""
-	kind, _ := reason.MistakeOf(message)
-	inDeploy := kind.ArisesInDeploy() // other refusals of the daemon have their own steps
-	if kind == reason.MissingFile {
-		inDeploy = ok && subject.Path == "" // else the path may start elsewhere, or be on another node
+	if !ok {
+		return s.Text + s.keyAdvice(nil) + s.nextStep()
 	}
-	if loading || inDeploy {
-		step = f.nextStep(message)
+	isEmpty := n.isScalar() && n.value.ShortTag() == "!!null"
+	if isEmpty && s.File != "" && s.Kind != reason.UnknownKey {
+		return n.at() + ": " + s.Short + ", but it is empty: indent the lines that belong to it, or remove it"
 	}
-	if !ok && !loading && step == "" {
-		return message
-	} else if !ok {
-		return reason.Plain(message) + s.advice(nil) + step
+	if s.Kind == reason.WrongShape && n.isBelowKey() {
+		return n.file.at(n.value.Line) + ": " + s.Short + ": " + writeKeyOrItem
 	}
-	subject.Text = reason.Plain(subject.Text)
-	if isEmpty := n.isScalar() && n.value.ShortTag() == "!!null"; isEmpty && subject.File != "" && !subject.Unknown {
-		return n.at() + ": " + subject.Text + ", but it is empty: indent the lines that belong to it, or remove it"
-	}
-	if kind == reason.WrongShape && n.isBelowKey() {
-		return n.file.at(n.value.Line) + ": " + subject.Text + ": " + writeKeyOrItem
-	}
-	return n.at() + ": " + subject.Text + s.advice(n.children()) + step
+	return n.at() + ": " + s.Short + s.keyAdvice(n.children()) + s.nextStep()
 }

@@ -15,49 +15,51 @@ import (
 
 	"satld/cmd/satl/internal/typo"
 	"satld/internal/model/reason"
+	"satld/internal/model/refusal"
 	"satld/internal/model/remedy"
 )
 
 // fixedSteps are the next steps that do not depend on the file.
-var fixedSteps = map[reason.Mistake]string{
-	reason.BadPort:             `Write a port in quotes, as "PUBLISHED:TARGET" with numbers up to 65535, such as "8080:80" or "127.0.0.1:53:53/udp".`,
-	reason.BadDuration:         "Write a number and its unit without a space, such as 500ms, 30s, 1m30s or 2h.",
-	reason.BadSize:             "Write a number and the unit K, M or G, such as 512M.",
-	reason.BadRestartCondition: "Write any, on-failure or none.",
-	reason.BadMode:             "Write replicated, global, replicated-job or global-job.",
+var fixedSteps = map[refusal.Kind]string{
+	reason.BadPort:              `Write a port in quotes, as "PUBLISHED:TARGET" with numbers up to 65535, such as "8080:80" or "127.0.0.1:53:53/udp".`,
+	reason.BadDuration:          "Write a number and its unit without a space, such as 500ms, 30s, 1m30s or 2h.",
+	reason.BadSize:              "Write a number and the unit K, M or G, such as 512M.",
+	refusal.BadRestartCondition: "Write any, on-failure or none.",
+	reason.BadMode:              "Write replicated, global, replicated-job or global-job.",
 }
 
 // nextStep returns the lines to add to a message about a common mistake, or "".
-func (f *Files) nextStep(message string) string {
-	kind, name := reason.MistakeOf(message)
-	step := fixedSteps[kind]
-	switch kind {
+func (s search) nextStep() string {
+	step, name := fixedSteps[s.Kind], s.Value
+	switch s.Kind {
 	case reason.UndeclaredVolume:
-		step = f.declare("volumes", name, key(name)+" {}") + "\nIf you mean a directory beside the file, write ./" + name + " instead."
+		step = s.declare("volumes", name, key(name)+" {}") + "\nIf you mean a directory beside the file, write ./" + name + " instead."
 		if strings.Contains(name, "/") { // no volume can have this name
 			step = "A directory beside the file begins with a dot: write ./" + name + " instead."
 		}
 	case reason.UndeclaredNetwork:
-		step = f.declare("networks", name, key(name)+" {}")
+		step = s.declare("networks", name, key(name)+" {}")
 	case reason.UndeclaredSecret:
-		step = f.declare("secrets", name, key(name), "  file: ./"+name+".txt")
+		step = s.declare("secrets", name, key(name), "  file: ./"+name+".txt")
 	case reason.UndeclaredConfig:
-		step = f.declare("configs", name, key(name), "  file: ./"+name+".conf")
+		step = s.declare("configs", name, key(name), "  file: ./"+name+".conf")
 	case reason.UnknownDependency:
-		step = f.unknownDependency(name)
+		step = s.unknownDependency(name)
 	case reason.UnknownService:
-		step = f.listServices(name)
+		step = s.listServices(name)
 	case reason.NothingToRun:
-		if base := f.omittedBase(name); base != "" {
-			step = "The service is also in " + base + ", which -f leaves out. To merge the files, put '-f " + base + "' before the first -f."
+		if base := s.omittedBase(name); base != "" {
+			step = "The service is also in " + base + ", which -f leaves out. To merge the files, put '-f " + base + "' before the first -s."
 		}
 	case reason.NoEnvFile:
 		step = createFile(name) + " If it is optional, write the item as {path: FILE, required: false}."
 	case reason.MissingFile:
-		step = createFile(name)
+		if _, named := s.findUnread(); named { // else its path may start elsewhere
+			step = createFile(name)
+		}
 	case reason.UnsetVariable:
-		step = f.howToSet(name)
-	case reason.MissingNetwork:
+		step = s.howToSet(name)
+	case refusal.MissingNetwork:
 		step = createExternal(remedy.Command("network", "create", "-d", "overlay", "--attachable", name), "remove 'external: true' to let the project create it")
 	case reason.MissingSecret:
 		step = createExternal(remedy.Command("secret", "create", name, "FILE"), "replace 'external: true' by 'file: FILE'")

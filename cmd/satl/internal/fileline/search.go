@@ -29,10 +29,10 @@ var shortKeys = map[string]string{
 
 // find returns the line of the subject.
 func (s search) find() (_ node, ok bool) {
-	if n, ok := only(s.scalars(func(n node) bool { return s.Opens != "" && n.value.Value != "" && s.path(n) == s.Opens })); ok || s.Path == "" {
+	if n, ok := s.findUnread(); ok || s.Path() == "" {
 		return n, ok
 	}
-	path := strings.Split(s.Path, ".")
+	path := strings.Split(s.Path(), ".")
 	found, owners := s.walk(path)
 	if short, ok := shortKeys[strings.Join(path[min(2, len(path)):], ".")]; ok && len(found) == 0 {
 		found = inEffect(get(s.withBases(owners), short))
@@ -40,8 +40,7 @@ func (s search) find() (_ node, ok bool) {
 	if s.Interpolating {
 		return s.findVariable(found)
 	}
-	isAboutLabels := len(path) == 2 || slices.Contains([]string{"labels", "healthcheck"}, path[len(path)-1])
-	if labels := s.findLabel(owners); isAboutLabels && len(labels) > 0 {
+	if labels := s.findLabel(owners); path[len(path)-1] == "labels" && len(labels) > 0 {
 		return s.last(labels)
 	}
 	if n, ok := only(s.quoted(found)); ok && len(path) > 2 {
@@ -118,7 +117,7 @@ func (s search) items(lists []node, index int, rest []string) []node {
 	if s.File == s.given[0].name && len(lists) == 1 && distinct && index < len(items) {
 		return items[index : index+1]
 	}
-	if len(rest) > 0 && (len(scalars) == 0 || s.Unknown) {
+	if len(rest) > 0 && (len(scalars) == 0 || s.Kind == reason.UnknownKey) {
 		return items // the rest of the path may be in only one
 	}
 	return nil
@@ -127,9 +126,9 @@ func (s search) items(lists []node, index int, rest []string) []node {
 // last returns the definition that counts.
 func (s search) last(definitions []node) (_ node, ok bool) {
 	values := filter(definitions, func(n node) bool { return n.isScalar() && n.value.ShortTag() != "!!null" })
-	overrides := !s.unmerged && !strings.Contains(s.Path, "*") && len(values) > 0 && len(values) == len(definitions)
+	overrides := !s.unmerged && !strings.Contains(s.Path(), "*") && len(values) > 0 && len(values) == len(definitions)
 	// Items of one list do not override each other.
-	if overrides && (len(values) == 1 || !hasIndex(s.Path)) {
+	if overrides && (len(values) == 1 || !hasIndex(s.Path())) {
 		return values[len(values)-1], true
 	}
 	return only(definitions)
@@ -156,21 +155,23 @@ func (s search) quoted(nodes []node) []node {
 	return nil
 }
 
-// findLabel returns the definitions of the first label in the message that a service has.
+// findLabel returns the definitions of the refused label. A few labels can be on both a service and its containers.
 func (s search) findLabel(service []node) []node {
 	service = s.withBases(service)
-	ofContainer := inEffect(get(service, "labels"))
-	ofService := inEffect(get(inEffect(get(service, "deploy")), "labels"))
-	for _, label := range s.Labels {
-		inContainer, inService := inEffect(get(ofContainer, label)), inEffect(get(ofService, label))
-		switch {
-		case len(inService) > 0 && (len(inContainer) == 0 || strings.HasSuffix(s.Path, ".deploy.labels")):
-			return inService
-		case len(inContainer) > 0:
-			return inContainer
-		}
+	ofContainer := inEffect(get(inEffect(get(service, "labels")), s.Value))
+	ofService := inEffect(get(inEffect(get(inEffect(get(service, "deploy")), "labels")), s.Value))
+	if len(ofService) > 0 && (len(ofContainer) == 0 || s.Key == "deploy.labels") {
+		return ofService
 	}
-	return nil
+	return ofContainer
+}
+
+// findUnread returns the value that names the file which could not be read.
+func (s search) findUnread() (_ node, ok bool) {
+	if s.Unread == "" {
+		return node{}, false
+	}
+	return only(s.scalars(func(n node) bool { return n.value.Value != "" && s.path(n) == s.Unread }))
 }
 
 // findVariable returns the one of some values whose variables the message is about.

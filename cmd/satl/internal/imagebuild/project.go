@@ -20,6 +20,7 @@ import (
 
 	"satld/cmd/satl/internal/output"
 	"satld/cmd/satl/internal/projectimage"
+	"satld/internal/model/refusal"
 )
 
 // ProjectBuilder builds the images of a project.
@@ -37,19 +38,19 @@ func RecipesOf(images []projectimage.Image) (recipes []projectimage.Recipe, _ er
 			return nil, err
 		}
 		if r.Network, err = Network(r.Network); err != nil {
-			return nil, fmt.Errorf("services.%s.build: %w", image.Service, err)
+			return nil, refusal.Refusal{Service: image.Service, Key: "build"}.Errorf("%w", err)
 		}
 		i := slices.IndexFunc(recipes, func(other projectimage.Recipe) bool { return other.Tags[0] == image.Name })
 		if i < 0 {
 			recipes = append(recipes, r)
 		} else if !reflect.DeepEqual(r, recipes[i]) {
-			return nil, fmt.Errorf("services.%s.build: another service builds image %s differently: give each its own image", image.Service, image.Name)
+			return nil, refusal.Refusal{Service: image.Service, Key: "build"}.Errorf("another service builds image %s differently: give each its own image", image.Name)
 		}
 	}
 	for _, r := range recipes {
 		if err := checkContext(r); err != nil {
 			i := slices.IndexFunc(images, func(image projectimage.Image) bool { return image.Name == r.Tags[0] })
-			return nil, fmt.Errorf("services.%s.build: %w", images[i].Service, err)
+			return nil, refusal.Refusal{Service: images[i].Service, Key: "build"}.Errorf("%w", err)
 		}
 	}
 	return recipes, nil

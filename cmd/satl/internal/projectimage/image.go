@@ -8,7 +8,6 @@ package projectimage
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -16,6 +15,7 @@ import (
 	"satld/cmd/satl/compose"
 	"satld/cmd/satl/internal/deploy"
 	"satld/internal/host/platform"
+	"satld/internal/model/refusal"
 )
 
 // Image is the image of one service.
@@ -65,7 +65,7 @@ func List(p *compose.Project, services []string, o Options) (images []Image, _ e
 		config.PullPolicy = cmp.Or(o.Pull, config.PullPolicy, o.DefaultPull)
 		policy, err := pullPolicy(config)
 		if err != nil {
-			return nil, fmt.Errorf("services.%s.pull_policy: %w", s.Name, err)
+			return nil, refusal.Refusal{Service: s.Name, Key: "pull_policy"}.Errorf("%w", err)
 		}
 		images = append(images, Image{
 			Service: s.Name, Name: deploy.FullName(s.Image), Platform: s.Labels[platform.ImageLabel],

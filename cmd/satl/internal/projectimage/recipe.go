@@ -16,6 +16,7 @@ import (
 	"github.com/docker/go-units"
 
 	"satld/build/request"
+	"satld/internal/model/refusal"
 )
 
 // Recipe is the key build in the terms of `satl build`.
@@ -33,10 +34,10 @@ type Recipe struct {
 func (i Image) Recipe() (Recipe, error) {
 	b := i.config.Build
 	if err := checkSupported(b); err != nil {
-		return Recipe{}, fmt.Errorf("services.%s.build: %w", i.Service, err)
+		return Recipe{}, refusal.Refusal{Service: i.Service, Key: "build"}.Errorf("%w", err)
 	}
 	if len(b.Platforms) > 1 && i.Platform == "" {
-		return Recipe{}, fmt.Errorf("services.%s.build.platforms: satl builds for one platform: choose it with the key platform", i.Service)
+		return Recipe{}, refusal.Refusal{Service: i.Service, Key: "build.platforms"}.Errorf("satl builds for one platform: choose it with the key platform")
 	}
 	r := Recipe{Project: i.project.WorkingDir, Context: b.Context, File: b.Dockerfile, Inline: b.DockerfileInline, Options: request.Options{
 		Tags: append([]string{i.Name}, b.Tags...), Target: b.Target, Platform: cmp.Or(i.Platform, cmp.Or(b.Platforms...)),
@@ -46,7 +47,7 @@ func (i Image) Recipe() (Recipe, error) {
 	maps.Copy(r.Args, b.Args)
 	switch local := filepath.IsAbs(b.Context); {
 	case r.Inline != "" && !local:
-		return Recipe{}, fmt.Errorf("services.%s.build: dockerfile_inline needs a directory as the context", i.Service)
+		return Recipe{}, refusal.Refusal{Service: i.Service, Key: "build"}.Errorf("dockerfile_inline needs a directory as the context")
 	case r.Inline != "":
 		r.File = "-"
 	case r.File != "" && local && !filepath.IsAbs(r.File):
@@ -63,7 +64,7 @@ func (i Image) Recipe() (Recipe, error) {
 	for _, s := range b.Secrets {
 		content, err := i.secret(s.Source)
 		if err != nil {
-			return Recipe{}, fmt.Errorf("services.%s.build.secrets: %s: %w", i.Service, s.Source, err)
+			return Recipe{}, refusal.Refusal{Service: i.Service, Key: "build.secrets"}.Errorf("%s: %w", s.Source, err)
 		}
 		r.Secrets[cmp.Or(s.Target, s.Source)] = content
 	}
