@@ -67,12 +67,10 @@ func OfLookup(message string) (kind Lookup, detail string) {
 	return kind, strings.TrimSpace(detail)
 }
 
-const unknownUser = `unable to find user (\S+): no matching entries`
-
 var faults = sync.OnceValue(func() []wording[Fault] {
 	return []wording[Fault]{
 		worded(NoCommand, `no command specified, and image `),
-		worded(NoUser, unknownUser),
+		worded(NoUser, `unable to find user (\S+): no matching entries`),
 		worded(NoJSONList, `sh: (?:(?:line )?\d+: )?\[[\w./]\S*: (?:(?:command )?not found|No such file or directory)`),
 	}
 })

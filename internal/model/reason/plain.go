@@ -4,7 +4,6 @@ package reason
 
 import (
 	"regexp"
-	"strconv"
 	"sync"
 )
 
@@ -45,45 +44,4 @@ func plain(message string) string {
 		message = r.ReplaceAllString(message, r.plain)
 	}
 	return message
-}
-
-// EnvSyntax is a kind of mistake in an env file.
-type EnvSyntax int
-
-// The kinds.
-const (
-	BadEnvName   EnvSyntax = iota // a line does not begin with the name of a variable
-	OpenEnvQuote                  // a quoted value has no end
-	BadEnvDollar                  // a dollar sign begins no variable
-	UnsetInEnv                    // a value has a variable that is not set; this one is a warning
-)
-
-// EnvError is a message of the parser of env files. It has either the line or a text that is on it.
-type EnvError struct {
-	Kind EnvSyntax
-	Line int
-	Text string // the value, or the name of the unset variable
-}
-
-var envMessage = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^(?:line (\d+): (?:key cannot contain|unexpected character)|line \d+: unterminated quoted value (.+)|Invalid template: (".*")|The "(\w+)" variable is not set)`)
-})
-
-// OfEnv reads a message of compose-go's parser of env files.
-func OfEnv(message string) (e EnvError, found bool) {
-	var err error
-	switch m := envMessage().FindStringSubmatch(message); {
-	case m == nil:
-		return e, false
-	case m[1] != "":
-		e.Line, err = strconv.Atoi(m[1])
-	case m[2] != "":
-		e.Kind, e.Text = OpenEnvQuote, m[2]
-	case m[3] != "":
-		e.Kind = BadEnvDollar
-		e.Text, err = strconv.Unquote(m[3])
-	default:
-		e.Kind, e.Text = UnsetInEnv, m[4]
-	}
-	return e, err == nil
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
 // Package reason has the one table of causes that travel as text: in the leader's notes on a task, or in the
-// error of a library that has no type for it. Writers take the text from here, and no other code searches a message.
+// error of a library that has no type for it. Writers take the text from here. Only the one reader of a parser or of BuildKit has their words itself.
 // What a node knows about a task is in package condition, and the status of an update in package rolloutstate.
 //
 // The texts never change: stores on disk hold them, and nodes of older releases send them.

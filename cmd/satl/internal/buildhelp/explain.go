@@ -29,6 +29,23 @@ type Build struct {
 // help is a cause and a next step. Without a cause, BuildKit's words are clear enough.
 type help struct{ cause, step string }
 
+var (
+	leadIn = regexp.MustCompile(`^failed to solve: (?:dockerfile parse error on line \d+: )?`)
+
+	// These are the words of BuildKit and of the runtime, which reach the client only as text.
+	failedRun     = regexp.MustCompile(`did not complete successfully: (.*)$`)
+	exitCode      = regexp.MustCompile(`^exit code: (\d+)$`)
+	noProgram     = regexp.MustCompile(`exec: "([^"]+)": .*(?:not found in \$PATH|no such file or directory)$`)
+	noUser        = regexp.MustCompile(`unable to find user (\S+): no matching entries`)
+	noSecret      = regexp.MustCompile(`secret (\S+): not found$`)
+	noSource      = regexp.MustCompile(`failed to calculate checksum of ref \S+ .*"(.+)": not found$|^lstat (/.*): no such file or directory$`)
+	noTarget      = regexp.MustCompile(`^target stage "(.+?)" could not be found`)
+	noBaseImage   = regexp.MustCompile(`failed to resolve source metadata for (\S+): `)
+	badBaseName   = regexp.MustCompile(`^failed to parse stage name |^base name .* should not be blank`)
+	noFirstStage  = regexp.MustCompile(`^no build stage in current context`)
+	unquotedSpace = regexp.MustCompile(`can't find = in `)
+)
+
 // Explain rewords the error of a build, which may be nil.
 func (b Build) Explain(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() != nil {
@@ -36,39 +53,62 @@ func (b Build) Explain(ctx context.Context, err error) error {
 	}
 	at := failedIn(err)
 	return fault.Reword(err, func(message string) string {
-		kind, name, text := reason.OfBuild(message)
-		h := b.helpWith(ctx, kind, name, text, at)
+		text := leadIn.ReplaceAllString(message, "")
+		h := b.helpWith(ctx, text, at)
 		return strings.TrimSpace(at.place() + cmp.Or(h.cause, text) + "\n" + h.step)
 	})
 }
 
-func (b Build) helpWith(ctx context.Context, kind reason.BuildFailure, name, text string, at instruction) help {
+// nameIn returns what a message is about, or "" if the pattern does not match it.
+func nameIn(text string, pattern *regexp.Regexp) string {
+	if m := pattern.FindStringSubmatch(text); m != nil {
+		return cmp.Or(m[1:]...)
+	}
+	return ""
+}
+
+func (b Build) helpWith(ctx context.Context, text string, at instruction) help {
+	if why := nameIn(text, failedRun); why != "" { // first, because the message quotes the command
+		return b.failedRun(why)
+	}
 	if (at.keyword == "COPY" || at.keyword == "ADD") && slices.Contains(at.args, "#") {
 		return help{"# is read as an argument", "Move the comment to a line of its own."}
 	}
-	switch kind {
-	case reason.NoSource:
-		return b.noSource(name, at)
-	case reason.NoTarget:
-		return b.noTarget(name)
-	case reason.NoBaseImage:
-		return b.noBaseImage(ctx, name, text, at)
-	case reason.BadBaseName:
-		return b.badBaseName(at)
-	case reason.NoFirstStage:
+	if missing := nameIn(text, noSource); missing != "" {
+		return b.noSource(missing, at)
+	}
+	if stage := nameIn(text, noTarget); stage != "" {
+		return b.noTarget(stage)
+	}
+	if image := nameIn(text, noBaseImage); image != "" {
+		return b.noBaseImage(ctx, image, text, at)
+	}
+	switch {
+	case badBaseName.MatchString(text) && len(at.args) > 0 && strings.Contains(at.args[0], "$"):
+		return help{step: "Declare each variable of " + at.args[0] + " before the first FROM, as in ARG NAME=value. " +
+			b.either("The key args under build", "--build-arg") + " only sets variables that are declared."}
+	case noFirstStage.MatchString(text):
 		return help{cause: "the file does not begin with FROM"}
-	case reason.UnquotedSpace:
+	case unquotedSpace.MatchString(text):
 		return help{step: `Put a value with spaces in quotes, as in NAME="a b". A comment needs a line of its own.`}
-	case reason.RunExits:
-		return help{"the command of this step has failed, exit code: " + name, "Its output above has the reason (--quiet hides it)."}
-	case reason.RunNoProgram:
-		return help{cause: fmt.Sprintf("the image has no program %q", name)}
-	case reason.RunNoUser:
-		return help{"the image has no user " + name, "Create it with RUN before the line USER, or give USER a number, such as 1000."}
-	case reason.RunNoSecret:
-		return help{"RUN needs the secret " + name + ", which the build was not given", b.either(
+	}
+	return help{}
+}
+
+func (b Build) failedRun(why string) help {
+	if code := nameIn(why, exitCode); code != "" {
+		return help{"the command of this step has failed, exit code: " + code, "Its output above has the reason (--quiet hides it)."}
+	}
+	if program := nameIn(why, noProgram); program != "" {
+		return help{cause: fmt.Sprintf("the image has no program %q", program)}
+	}
+	if user := nameIn(why, noUser); user != "" {
+		return help{"the image has no user " + user, "Create it with RUN before the line USER, or give USER a number, such as 1000."}
+	}
+	if id := nameIn(why, noSecret); id != "" {
+		return help{"RUN needs the secret " + id + ", which the build was not given", b.either(
 			"Declare it in the section secrets of the Compose file, and list it in the key secrets under build.",
-			"Add --secret id="+name+",src=FILE.")}
+			"Add --secret id="+id+",src=FILE.")}
 	}
 	return help{}
 }
@@ -97,14 +137,6 @@ func (b Build) noTarget(name string) help {
 		h.step = "It has these stages: " + strings.Join(stages, ", ") + ". Give " + b.either("the key target", "--target") + " one of them."
 	}
 	return h
-}
-
-func (b Build) badBaseName(at instruction) help {
-	if len(at.args) > 0 && strings.Contains(at.args[0], "$") {
-		return help{step: "Declare each variable of " + at.args[0] + " before the first FROM, as in ARG NAME=value. " +
-			b.either("The key args under build", "--build-arg") + " only sets variables that are declared."}
-	}
-	return help{}
 }
 
 func (b Build) noBaseImage(ctx context.Context, name, text string, at instruction) help {

@@ -4,12 +4,12 @@ package fileline
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/sirupsen/logrus"
-
-	"satld/internal/model/reason"
 )
 
 // InEnvFile runs the parser of an env file, and gives its error and its warnings the line and the next step.
@@ -35,30 +35,42 @@ func (f envFile) Fire(entry *logrus.Entry) error {
 	return nil
 }
 
+// The messages of compose-go's parser, which has no types for them.
+var (
+	badEnvName   = regexp.MustCompile(`^line (\d+): (?:key cannot contain|unexpected character)`)
+	openEnvQuote = regexp.MustCompile(`^line \d+: unterminated quoted value (.+)`)
+	badEnvDollar = regexp.MustCompile(`^Invalid template: (".*")`)
+	unsetInEnv   = regexp.MustCompile(`^The "(\w+)" variable is not set`)
+)
+
 // explain rewords a message of the parser. It leaves out the value, which may be a password.
 func (f envFile) explain(message string) string {
-	e, known := reason.OfEnv(message)
-	if !known {
-		return f.name + ": " + message
+	if m := badEnvName.FindStringSubmatch(message); m != nil {
+		return f.shortName() + ":" + m[1] + ": this line does not begin with a name: write NAME=value, with only letters, digits and _ in the name, or begin a comment with #"
 	}
-	has := func(line string) bool { return strings.Contains(line, e.Text) }
-	var text string
-	switch e.Kind {
-	case reason.BadEnvName:
-		text = "this line does not begin with a name: write NAME=value, with only letters, digits and _ in the name, or begin a comment with #"
-	case reason.OpenEnvQuote:
-		text = "a quote on this line is never closed: add the second one at the end of the value"
-	case reason.BadEnvDollar:
-		text = "a $ in this value begins a variable that has no end: put the value in single quotes to keep it as it is"
-	case reason.UnsetInEnv:
-		has = useOf(e.Text).MatchString
-		text = fmt.Sprintf(unsetVariable+" Set it further up, or put the value in single quotes to keep the dollar sign.", e.Text)
+	if m := openEnvQuote.FindStringSubmatch(message); m != nil {
+		return f.lineWith(literal(m[1])) + ": a quote on this line is never closed: add the second one at the end of the value"
 	}
-	if e.Line == 0 {
-		e.Line = 1 + slices.IndexFunc(f.lines(), func(line string) bool { return has(line) && !isComment(line) })
+	if m := badEnvDollar.FindStringSubmatch(message); m != nil {
+		if value, err := strconv.Unquote(m[1]); err == nil {
+			return f.lineWith(literal(value)) + ": a $ in this value begins a variable that has no end: put the value in single quotes to keep it as it is"
+		}
 	}
-	if e.Line == 0 {
-		return f.name + ": " + text
+	if m := unsetInEnv.FindStringSubmatch(message); m != nil {
+		return f.lineWith(useOf(m[1]).MatchString) + ": " + fmt.Sprintf(unsetVariable, m[1]) + " Set it further up, or put the value in single quotes to keep the dollar sign."
 	}
-	return f.at(e.Line) + ": " + text
+	return f.name + ": " + message
+}
+
+func literal(text string) func(string) bool {
+	return func(line string) bool { return strings.Contains(line, text) }
+}
+
+// lineWith returns the first line that matches and is no comment, or else only the file.
+func (f envFile) lineWith(matches func(line string) bool) string {
+	i := slices.IndexFunc(f.lines(), func(line string) bool { return matches(line) && !isComment(line) })
+	if i < 0 {
+		return f.name
+	}
+	return f.at(i + 1)
 }

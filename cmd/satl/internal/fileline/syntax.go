@@ -4,6 +4,7 @@ package fileline
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -36,11 +37,10 @@ func (f *Files) syntaxError() string {
 		if offset := refusal.Mark.Index; refusal.Stage == yaml.ReaderStage && offset <= len(one.text) { // such as a control character
 			return one.at(1+bytes.Count(one.text[:offset], []byte("\n"))) + ": " + refusal.Message
 		}
-		e, ok := parserErrorOf(refusal)
-		if !ok {
+		if refusal.Mark.Line == 0 {
 			return ""
 		}
-		line, text := explain(e, one.lines())
+		line, text := explainSyntax(refusal, one.lines())
 		return one.at(line) + ": " + text
 	}
 	for _, root := range roots {
@@ -81,55 +81,63 @@ var misplacedSpace = regexp.MustCompile(`^[ -]*([\w.-]+:)?` + noBreakSpace)
 
 const writeKeyOrItem = "write 'key: value' or '- item', each with its space"
 
-// explain returns the line of a mistake, and what to do about it.
-func explain(e parserError, lines []string) (line int, text string) {
+// explainSyntax returns the line of a mistake, and what to do about it.
+func explainSyntax(e *yaml.LoadError, lines []string) (line int, text string) {
 	const noKey = "this line is neither a key nor an item: " + writeKeyOrItem
-	e.Line = min(e.Line, len(lines))
-	written := lines[e.Line-1]
+	says := func(beginnings ...string) bool { // the parser's errors have no kinds
+		return slices.ContainsFunc(beginnings, func(b string) bool { return strings.HasPrefix(e.Message, b) })
+	}
+	badCharacter := says("found character that cannot start any token")
+	extraColon := says("mapping values are not allowed")
+	misaligned := says("did not find expected key", "did not find expected '-' indicator", "did not find expected <document start>", "block sequence entries are not allowed")
+
+	stopped := min(e.Mark.Line, len(lines))
+	began := cmp.Or(e.ContextMark.Line, e.Mark.Line) // the block or value that the parser was reading
+	written := lines[stopped-1]
 	runes := []rune(written)
-	column := min(e.Column-1, len(runes))
+	column := min(max(e.Mark.Column-1, 0), len(runes))
 	before, rest := string(runes[:column]), string(runes[column:])
 	beginsLine := strings.TrimSpace(before) == ""
-	for _, n := range []int{e.Began, e.Line - 1, e.Line} {
+	for _, n := range []int{began, stopped - 1, stopped} {
 		if n > 0 && misplacedSpace.MatchString(lines[min(n, len(lines))-1]) {
 			return n, "this line" + hasNoBreakSpace
 		}
 	}
-	bare := bareWords(lines[:e.Line-1])
+	bare := bareWords(lines[:stopped-1])
 	switch {
-	case e.Kind == badTab, e.Kind == badCharacter && strings.HasPrefix(rest, "\t"):
-		return e.Line, "this line has a tab, which YAML does not allow here: use spaces instead"
-	case e.Kind == badCharacter:
-		return e.Line, fmt.Sprintf("a value cannot begin with %.1q: put it in quotes", rest)
-	case e.Kind == missingColon:
-		return e.Began, noKey
-	case e.Kind == extraColon && strings.Contains(before, ": "):
-		return e.Line, "a colon in this value would begin another key: put the value in quotes"
-	case bare > 0 && (e.Kind == extraColon || e.Kind == misaligned && beginsLine && indentOf(written) > indentOf(lines[bare-1])):
+	case says("found a tab character"), badCharacter && strings.HasPrefix(rest, "\t"):
+		return stopped, "this line has a tab, which YAML does not allow here: use spaces instead"
+	case badCharacter:
+		return stopped, fmt.Sprintf("a value cannot begin with %.1q: put it in quotes", rest)
+	case says("could not find expected ':'"):
+		return began, noKey
+	case extraColon && strings.Contains(before, ": "):
+		return stopped, "a colon in this value would begin another key: put the value in quotes"
+	case bare > 0 && (extraColon || misaligned && beginsLine && indentOf(written) > indentOf(lines[bare-1])):
 		return bare, noKey
-	case e.Kind == unclosedQuote:
-		return e.Began, "a quote on this line is never closed"
-	case e.Kind == unclosedBracket:
-		return e.Began, "a bracket on this line is never closed, or a comma or a quote is missing after it"
-	case e.Kind == badEscape:
-		return e.Line, "a backslash in double quotes begins an escape: double it, or use single quotes"
-	case e.Kind == unknownAnchor:
-		return e.Line, e.Text + ": define it with & further up in this file, or put the value in quotes"
-	case e.Kind == misaligned && !beginsLine:
-		if open := openQuote(lines[:e.Line-1], e.Began); open > 0 {
+	case says("found unexpected end of stream"):
+		return began, "a quote on this line is never closed"
+	case says("did not find expected ',' or"):
+		return began, "a bracket on this line is never closed, or a comma or a quote is missing after it"
+	case says("found unknown escape character"):
+		return stopped, "a backslash in double quotes begins an escape: double it, or use single quotes"
+	case says("unknown anchor"):
+		return stopped, e.Message + ": define it with & further up in this file, or put the value in quotes"
+	case misaligned && !beginsLine:
+		if open := openQuote(lines[:stopped-1], began); open > 0 {
 			return open, "a quote on this line is never closed"
 		}
-		return e.Line, fmt.Sprintf("unexpected %q: put the whole value in quotes, or begin a new line", rest)
-	case e.Kind != misaligned && e.Kind != extraColon:
-		return e.Line, "invalid YAML: " + e.Text
+		return stopped, fmt.Sprintf("unexpected %q: put the whole value in quotes, or begin a new line", rest)
+	case !misaligned && !extraColon:
+		return stopped, "invalid YAML: " + e.Message
 	}
-	if line, spaces, ok := reindent(lines, e.Line); ok {
+	if line, spaces, ok := reindent(lines, stopped); ok {
 		return line, fmt.Sprintf("wrong indentation: begin this line with %d spaces instead of %d", spaces, indentOf(lines[line-1]))
 	}
-	if e.Kind == extraColon {
-		return e.Line, "this line continues the value above it: indent both alike, or remove that value"
+	if extraColon {
+		return stopped, "this line continues the value above it: indent both alike, or remove that value"
 	}
-	return e.Line, "this line does not line up with those above it: indent all lines of a block alike, and begin all of them with a dash, or none"
+	return stopped, "this line does not line up with those above it: indent all lines of a block alike, and begin all of them with a dash, or none"
 }
 
 // bareWords returns the number of the last line that is no comment if it is neither a key nor an item, or else 0.
