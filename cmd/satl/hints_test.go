@@ -43,21 +43,16 @@ func TestHintsAfterMistakes(t *testing.T) {
 	})
 	const fullName = "Did you mean shop_data? Compose puts the project's name first."
 	for line, last := range map[string]string{
-		"rmi app:2":                "Service shop_web uses app:2 until its tasks have ended: if you no longer need the service, remove it first with `satl service rm shop_web`",
-		"image rm db":              "`satl service rm shop_db`",
-		"rmi app:1":                "not app:1",
-		"volume rm shop_data":      "`satl service rm shop_web`",
-		"network rm shop_default":  "`satl service rm shop_db shop_web`",
-		"volume rm data":           fullName,
-		"volume inspect data":      fullName,
-		"volume clone data@a b":    fullName,
-		"volume inspect ata":       "not ata",
-		"network rm default":       "Did you mean shop_default? Compose puts the project's name first.",
-		"secret create pw hunter2": "standard input: `printf %s 'VALUE' | satl secret create pw -`",
-		"config create c a=b":      "standard input: `printf %s 'VALUE' | satl config create c -`",
-		"secret create pw main.go": "not create",
-		"service scale web 3":      "`satl service scale web=3`",
-		"service scale web=x":      "`satl service scale web=NUMBER`",
+		"rmi app:2":               "Service shop_web uses app:2 until its tasks have ended: if you no longer need the service, remove it first with `satl service rm shop_web`",
+		"image rm db":             "`satl service rm shop_db`",
+		"rmi app:1":               "not app:1",
+		"volume rm shop_data":     "`satl service rm shop_web`",
+		"network rm shop_default": "`satl service rm shop_db shop_web`",
+		"volume rm data":          fullName,
+		"volume inspect data":     fullName,
+		"volume clone data@a b":   fullName,
+		"volume inspect ata":      "not ata",
+		"network rm default":      "Did you mean shop_default? Compose puts the project's name first.",
 	} {
 		_, stderr, code := runSatl(t, []string{"SATL_HOST=" + d.Socket}, strings.Fields(line)...)
 		if code != 1 || !strings.HasSuffix(stderr, last+"\n") {

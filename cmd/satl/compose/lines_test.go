@@ -167,7 +167,7 @@ func TestNextSteps(t *testing.T) {
 		"    healthcheck: {interval: 5 sec}\n":                    "30s",
 		"    mem_limit: 1 gig\n":                                  "512M",
 		"    deploy: {resources: {limits: {memory: 512}}}\n":      "512M",
-		"    env_file: no.env\n":                                  "required: false",
+		"    env_file: no.env\n":                                  "Create the file",
 	} {
 		p, _, err := load(t, Options{}, files{base: web + text})
 		if err == nil {

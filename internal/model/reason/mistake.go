@@ -17,9 +17,7 @@ const (
 	UndeclaredConfig  refusal.Kind = "undeclared-config"  // its name
 	UnknownDependency refusal.Kind = "unknown-dependency" // the service that another one refers to
 	UnknownService    refusal.Kind = "unknown-service"    // the service that the command names
-	NothingToRun      refusal.Kind = "nothing-to-run"     // the service without an image
 	UnsetVariable     refusal.Kind = "unset-variable"     // its name
-	NoEnvFile         refusal.Kind = "no-env-file"        // its path
 	MissingFile       refusal.Kind = "missing-file"       // its path
 	MissingSecret     refusal.Kind = "missing-secret"     // the name of an external one
 	MissingConfig     refusal.Kind = "missing-config"     // the name of an external one
@@ -40,11 +38,9 @@ var mistakeForms = sync.OnceValue(func() []wording[refusal.Kind] {
 		worded(UndeclaredConfig, `undefined config`+name),
 		worded(UnknownDependency, `depends on (?:undefined|unknown) service`+name),
 		worded(UnknownService, `^no such service:`+name),
-		worded(NothingToRun, `service "(\S+)" has neither an image nor a build`),
 		worded(BadPort, `(?i:invalid (?:hostPort|containerPort|proto|IP address)): |no port specified: |invalid ranges specified |non-string key in \S+\.ports\[|\.ports\.\d+ must be a`),
 		worded(BadDuration, `time: (?:unknown unit|missing unit|invalid duration)|\.(?:\w*_period|\w*interval|timeout|delay|window|monitor) must be a string`),
 		worded(BadSize, `invalid (?:size|suffix): |\.memory must be a string`),
-		worded(NoEnvFile, `env file (.+) not found: `),
 		worded(UnsetVariable, `required variable (\w+) is missing a value`),
 		worded(MissingSecret, `service \S+: secret not found: (\S+)$`),
 		worded(MissingConfig, `service \S+: config not found: (\S+)$`),

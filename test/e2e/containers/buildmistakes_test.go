@@ -68,7 +68,7 @@ func TestBuildMistakes(t *testing.T) {
 		"FROM App:1":                                                {"Dockerfile:1: ", "lowercase"},
 		"FROM ${BASE}":                                              {"before the first FROM"},
 		"FROM 127.0.0.1:1/base":                                     {"cannot be reached (connection refused)", "Did you mean 127.0.0.1:1/base:1,"},
-		"FROM " + missing:                                           {"does not have it\n", "Check its name and tag"},
+		"FROM " + missing:                                           {"does not have it\n"},
 		"FROM " + private:                                           {"wants a login", "satl login"},
 	} {
 		out, code := build("web", dockerfile)

@@ -154,13 +154,12 @@ func (b Build) noBaseImage(ctx context.Context, name, text string, at instructio
 	switch kind, detail := reason.OfLookup(text); kind {
 	case reason.Unreachable:
 		h.cause += "its registry cannot be reached (" + detail + ")"
-		h.step = "Check its name and tag, and the node's network, DNS and proxy. Without a registry, bring the image with `satl load`."
+		h.step = "Without a registry, bring the image with `satl load`."
 	case reason.NoSuchImage:
 		h.cause += "its registry does not have it"
-		h.step = "Check its name and tag. If it is an image of your own, build it first."
 	case reason.Denied:
 		h.cause += "its registry does not have it, or wants a login"
-		h.step = "Check its name and tag. For a private image, run `satl login` with the name of its registry."
+		h.step = "For a private image, run `satl login` with the name of its registry."
 	default:
 		return help{}
 	}

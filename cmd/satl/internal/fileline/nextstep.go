@@ -4,14 +4,9 @@ package fileline
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-
-	"github.com/compose-spec/compose-go/v2/cli"
 
 	"satld/cmd/satl/internal/typo"
 	"satld/internal/model/reason"
@@ -33,26 +28,20 @@ func (s search) nextStep() string {
 	step, name := fixedSteps[s.Kind], s.Value
 	switch s.Kind {
 	case reason.UndeclaredVolume:
-		step = s.declare("volumes", name, key(name)+" {}") + "\nIf you mean a directory beside the file, write ./" + name + " instead."
+		step = s.declare("volumes", name, " {}") + "\nIf you mean a directory beside the file, write ./" + name + " instead."
 		if strings.Contains(name, "/") { // no volume can have this name
 			step = "A directory beside the file begins with a dot: write ./" + name + " instead."
 		}
 	case reason.UndeclaredNetwork:
-		step = s.declare("networks", name, key(name)+" {}")
+		step = s.declare("networks", name, " {}")
 	case reason.UndeclaredSecret:
-		step = s.declare("secrets", name, key(name), "  file: ./"+name+".txt")
+		step = s.declare("secrets", name, "\n      file: ./"+name+".txt")
 	case reason.UndeclaredConfig:
-		step = s.declare("configs", name, key(name), "  file: ./"+name+".conf")
+		step = s.declare("configs", name, "\n      file: ./"+name+".conf")
 	case reason.UnknownDependency:
 		step = s.unknownDependency(name)
 	case reason.UnknownService:
 		step = s.listServices(name)
-	case reason.NothingToRun:
-		if base := s.omittedBase(name); base != "" {
-			step = "The service is also in " + base + ", which -f leaves out. To merge the files, put '-f " + base + "' before the first -s."
-		}
-	case reason.NoEnvFile:
-		step = createFile(name) + " If it is optional, write the item as {path: FILE, required: false}."
 	case reason.MissingFile:
 		if _, named := s.findUnread(); named { // else its path may start elsewhere
 			step = createFile(name)
@@ -72,18 +61,6 @@ func (s search) nextStep() string {
 	return "\n" + step
 }
 
-// block returns lines of YAML as the end of a message.
-func block(lines ...string) string { return "\n  " + strings.Join(lines, "\n  ") }
-
-var plainKey = regexp.MustCompile(`^[a-zA-Z_][\w.-]*$`)
-
-func key(name string) string {
-	if !plainKey.MatchString(name) {
-		name = strconv.Quote(name)
-	}
-	return name + ":"
-}
-
 // declared returns the names in a section such as volumes.
 func (f *Files) declared(section string) (names []string) {
 	for _, n := range children(get(f.merged(f.given...), section)) {
@@ -100,33 +77,13 @@ func didYouMean(name string, known []string) string {
 	return ""
 }
 
-func (f *Files) declare(section, name string, lines ...string) string {
-	for i := range lines {
-		lines[i] = "  " + lines[i]
-	}
+// declare shows the declaration of a name, whose value is the rest of the YAML.
+func (f *Files) declare(section, name, value string) string {
 	where := "at the end of the file"
 	if existing := get(f.merged(f.given...), section); len(existing) > 0 { // a second such key would be the next error
 		where = fmt.Sprintf("in the section %s at %s", section, existing[0].at())
 	}
-	return didYouMean(name, f.declared(section)) + "To declare " + name + ", add it " + where + ":" + block(slices.Insert(lines, 0, section+":")...)
-}
-
-// omittedBase returns the usual Compose file beside the first given one, if it was not read and has a service, or "".
-func (f *Files) omittedBase(service string) string {
-	for _, name := range cli.DefaultFileNames {
-		name = filepath.Join(filepath.Dir(f.given[0].name), name)
-		text, err := os.ReadFile(name)
-		if err != nil {
-			continue
-		}
-		base := Files{Dir: f.Dir, Env: f.Env}
-		base.Add(name, text)
-		if slices.ContainsFunc(f.read, func(r *file) bool { return r.name == name }) || !slices.Contains(base.declared("services"), service) {
-			return ""
-		}
-		return base.given[0].shortName()
-	}
-	return ""
+	return didYouMean(name, f.declared(section)) + fmt.Sprintf("To declare %s, add it %s:\n  %s:\n    %[1]s:%[4]s", name, where, section, value)
 }
 
 func (f *Files) unknownDependency(name string) string {
@@ -147,4 +104,31 @@ func (f *Files) listServices(misspelled string) string {
 // createExternal returns the next step for something that the project uses, but does not create.
 func createExternal(create, otherwise string) string {
 	return "An external one must exist before the deploy. Create it with " + create + ", or " + otherwise + "."
+}
+
+// createFile returns the next step for a file that is missing.
+func createFile(path string) string {
+	const step = "Create the file, or correct its path, which starts at the Compose file."
+	name, others := filepath.Base(path), typo.NamesIn(filepath.Dir(path))
+	for _, end := range []string{".example", ".sample", ".template", ".dist"} {
+		if slices.Contains(others, name+end) {
+			return "Copy " + name + end + " to " + name + ", and fill in its values."
+		}
+	}
+	return didYouMean(name, others) + step
+}
+
+// maxNearby is how many files a hint names.
+const maxNearby = 5
+
+// FindComposeFile returns the next step for a current directory that has no Compose file.
+func FindComposeFile() string {
+	const step = "Change to the directory of the project, or name its file with --file."
+	here, _ := filepath.Glob("*compose*.y*ml*") // only a bad pattern is an error
+	below, _ := filepath.Glob("*/*compose.y*ml")
+	found := slices.Concat(here, below)
+	if len(found) == 0 {
+		return step
+	}
+	return "Found " + strings.Join(found[:min(len(found), maxNearby)], ", ") + ". " + step
 }
