@@ -18,9 +18,9 @@ const (
 	UnknownDependency refusal.Kind = "unknown-dependency" // the service that another one refers to
 	UnknownService    refusal.Kind = "unknown-service"    // the service that the command names
 	UnsetVariable     refusal.Kind = "unset-variable"     // its name
-	MissingFile       refusal.Kind = "missing-file"       // its path
-	MissingSecret     refusal.Kind = "missing-secret"     // the name of an external one
-	MissingConfig     refusal.Kind = "missing-config"     // the name of an external one
+	MissingFile       refusal.Kind = "missing-file"
+	MissingSecret     refusal.Kind = "missing-secret" // the name of an external one
+	MissingConfig     refusal.Kind = "missing-config" // the name of an external one
 	WrongShape        refusal.Kind = "wrong-shape"
 	BadPort           refusal.Kind = "bad-port"
 	BadDuration       refusal.Kind = "bad-duration"

@@ -68,18 +68,21 @@ func subjectOf(err error) reason.Subject {
 
 // subjectsOf returns a subject for each part of an error of loading. Only the errors of the libraries are read as text.
 func subjectsOf(err error) (all []reason.Subject) {
-	if refusal.Of(err).Path() == "" {
-		for _, line := range reason.LoaderLines(err.Error()) {
-			all = append(all, withFile(reason.SubjectOf(line), err))
+	joined, isJoined := err.(interface{ Unwrap() []error }) //nolint:errorlint // the text of a wrapper belongs to no single part
+	isOurs := refusal.Of(err).Path() != ""
+	switch {
+	case isOurs && isJoined:
+		for _, part := range joined.Unwrap() {
+			all = append(all, subjectOf(part))
 		}
-		return all
-	}
-	joined, ok := err.(interface{ Unwrap() []error }) //nolint:errorlint // the text of a wrapper belongs to no single part
-	if !ok {
-		return []reason.Subject{subjectOf(err)}
-	}
-	for _, part := range joined.Unwrap() {
-		all = append(all, subjectOf(part))
+	case isOurs:
+		all = append(all, subjectOf(err))
+	case errors.As(err, new(*fs.PathError)): // its path may have a line break
+		all = append(all, withFile(reason.SubjectOf(err.Error()), err))
+	default:
+		for _, line := range reason.LoaderLines(err.Error()) {
+			all = append(all, reason.SubjectOf(line))
+		}
 	}
 	return all
 }
@@ -91,8 +94,8 @@ func withFile(s reason.Subject, err error) reason.Subject {
 		return s
 	}
 	s.Unread = unread.Path
-	if s.Kind == "" && errors.Is(unread, fs.ErrNotExist) {
-		s.Kind, s.Value = reason.MissingFile, unread.Path
+	if errors.Is(unread, fs.ErrNotExist) {
+		s.Kind = reason.MissingFile
 	}
 	return s
 }

@@ -44,7 +44,7 @@ func (s search) nextStep() string {
 		step = s.listServices(name)
 	case reason.MissingFile:
 		if _, named := s.findUnread(); named { // else its path may start elsewhere
-			step = createFile(name)
+			step = createFile(s.Unread)
 		}
 	case reason.UnsetVariable:
 		step = s.howToSet(name)
