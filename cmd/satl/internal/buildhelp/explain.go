@@ -143,13 +143,6 @@ func (b Build) noBaseImage(ctx context.Context, name, text string, at instructio
 	if ref, err := reference.ParseNormalizedNamed(name); err == nil {
 		name = reference.FamiliarString(ref)
 	}
-	// BuildKit takes an unknown stage for an image.
-	if stages := stagesIn(at.file); len(stages) > 0 && at.from != "" && !strings.ContainsAny(at.from, ":/@$") {
-		return help{
-			at.from + " is no stage of this file, and no image of that name is available",
-			"The file has these stages: " + strings.Join(stages, ", ") + ". Name one of them after from=.",
-		}
-	}
 	h := help{cause: "cannot get image " + name + ": "}
 	switch kind, detail := reason.OfLookup(text); kind {
 	case reason.Unreachable:
@@ -164,6 +157,7 @@ func (b Build) noBaseImage(ctx context.Context, name, text string, at instructio
 		return help{}
 	}
 	meant := typo.OfImage(ctx, b.Images, name)
+	// BuildKit takes an unknown stage for an image.
 	if stage := typo.Nearest(strings.TrimSuffix(name, ":latest"), stagesIn(at.file)); stage != "" && !slices.Contains(at.args, stage) {
 		meant = "Did you mean the stage " + stage + "? It must come before this line."
 	}
