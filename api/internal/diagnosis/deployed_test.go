@@ -12,6 +12,11 @@ import (
 	"satld/internal/model/condition"
 )
 
+// deployedLately makes revision 2 a recent deploy.
+func (w *world) deployedLately(changed difference) {
+	w.recent = recentDeploy{name: "revision 2 of web", undo: command("service", "rollback", "--to", "1", "web"), changed: changed}
+}
+
 func TestFailureAfterADeployNamesIt(t *testing.T) {
 	const named = "It fails soon after the deploy of revision 2 of web. To undo that, run `satl service rollback --to 1 web`."
 	for name, c := range map[string]struct {
@@ -41,7 +46,7 @@ func TestFailureAfterADeployNamesIt(t *testing.T) {
 	} {
 		w := newWorld()
 		w.Service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_COMPLETED, StartedAt: stamp(60), CompletedAt: stamp(30)}
-		w.recent = recentDeploy{name: "revision 2 of web", undo: command("service", "rollback", "--to", "1", "web")}
+		w.deployedLately(otherSettings)
 		c.fail(w)
 		if p := Of(w.Input).Problem; p == nil || p.Deploy != c.want || !strings.HasPrefix(p.Advice, c.want) {
 			t.Errorf("%s: %+v", name, p)
