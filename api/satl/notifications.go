@@ -2,7 +2,11 @@
 
 package satl
 
-import "time"
+import (
+	"time"
+
+	"satld/internal/model/remedy"
+)
 
 // WebhookType is the format of the requests to a webhook.
 type WebhookType string
@@ -143,13 +147,17 @@ type Finding struct {
 	Incident string `json:",omitempty"` // the ID of its Incident; a missing leader has none yet
 	Kind     FindingKind
 	State    FindingState
-	Title    string      // "db is down"
-	Since    time.Time   `json:",omitzero"`
-	Problem  ProblemKind `json:",omitempty"`
-	Cause    string      `json:",omitempty"` // once it has ended, the subject's current state
-	Advice   string      `json:",omitempty"`
+	Title    string        // "db is down"
+	Since    time.Time     `json:",omitzero"`
+	Problem  ProblemKind   `json:",omitempty"`
+	Cause    string        `json:",omitempty"` // once it has ended, the subject's current state
+	Advice   string        `json:",omitempty"`
+	Steps    remedy.Advice `json:",omitempty"` // Advice as data, if that asks for a change of settings and was not cut
 
 	// As in Problem, and only with Webhook.Logs.
 	Evidence []string `json:",omitempty"`
 	Console  []string `json:",omitempty"`
 }
+
+// Try returns its advice.
+func (f Finding) Try() remedy.Advice { return stepsOr(f.Steps, f.Advice) }

@@ -194,9 +194,28 @@ const (
 	Overdue       ProblemKind = "overdue"        // another wait has passed its deadline
 )
 
+// Reason names the cause of a Problem more exactly than its Kind does, such as "memory-limit". Later releases add more.
+type Reason string
+
+// Facts tell problems with one Reason apart. Each reason has only a few of them, and none has the output of a task.
+type Facts struct {
+	Node     string `json:",omitempty"` // hostname
+	Service  string `json:",omitempty"` // another one
+	Image    string `json:",omitempty"`
+	Path     string `json:",omitempty"` // in the task
+	Port     uint16 `json:",omitempty"`
+	ExitCode int    `json:",omitempty"`
+	Status   int    `json:",omitempty"` // of HTTP
+}
+
 // Problem says why a task does not serve, or has failed. All its texts may quote users and tasks.
 type Problem struct {
-	Kind     ProblemKind
+	Kind   ProblemKind
+	Reason Reason `json:",omitempty"` // an earlier release has none
+	Facts  Facts  `json:",omitzero"`
+	// Key is the key of the service's Compose file that the problem is about, such as "ports", if that is known.
+	Key string `json:",omitempty"`
+
 	Cause    string        // one line: "nothing listens on 8080; the task listens on 80"
 	Advice   string        // what to try, in sentences
 	Steps    remedy.Advice `json:",omitempty"` // Advice as data

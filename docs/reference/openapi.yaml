@@ -2309,6 +2309,30 @@ components:
         Warnings:
           anyOf: [{type: array, items: {type: string}}, {type: "null"}]
           description: as returned by create and update
+    Facts:
+      type: object
+      description: Facts tell problems with one Reason apart. Each reason has only a few of them, and none has the output of a task.
+      properties:
+        ExitCode:
+          type: integer
+          format: int64
+        Image:
+          type: string
+        Node:
+          type: string
+          description: hostname
+        Path:
+          type: string
+          description: in the task
+        Port:
+          type: integer
+        Service:
+          type: string
+          description: another one
+        Status:
+          type: integer
+          format: int64
+          description: of HTTP
     FailureRecord:
       type: object
       description: FailureRecord says why the deploy of a task failed.
@@ -2950,9 +2974,14 @@ components:
         Evidence:
           anyOf: [{type: array, items: {type: string}}, {type: "null"}]
           description: observations, one line each; they quote the probe's output
+        Facts:
+          $ref: '#/components/schemas/Facts'
         Job:
           type: string
           description: Job is the job that holds the service back. Console and LastWords are then those of its failed task.
+        Key:
+          type: string
+          description: Key is the key of the service's Compose file that the problem is about, such as "ports", if that is known.
         Kind:
           $ref: '#/components/schemas/ProblemKind'
         LastWords:
@@ -2965,6 +2994,9 @@ components:
           type: array
           description: OtherPorts are the first few ports on which the task listens instead, for the kind "published-port".
           items: {type: integer}
+        Reason:
+          $ref: '#/components/schemas/Reason'
+          description: an earlier release has none
         Required:
           $ref: '#/components/schemas/Required'
           description: for the kind "required"
@@ -3014,6 +3046,9 @@ components:
         Titles:
           anyOf: [{type: array, items: {type: string}}, {type: "null"}]
           description: of the columns
+    Reason:
+      type: string
+      description: Reason names the cause of a Problem more exactly than its Kind does, such as "memory-limit". Later releases add more.
     Recovery:
       type: string
       description: |-

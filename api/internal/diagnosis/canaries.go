@@ -16,7 +16,7 @@ import (
 )
 
 // canaries returns the state of the canaries that the service's update waits for, or nil.
-func (in Input) canaries() *satl.Canaries {
+func (in *Input) canaries() *satl.Canaries {
 	c := orchestrator.CanariesOf(in.Service, in.Tasks, in.Nodes)
 	if c == nil {
 		return nil
@@ -26,7 +26,7 @@ func (in Input) canaries() *satl.Canaries {
 
 // slots returns the slots of the replicas and, while an update waits for its canaries, those of these. A
 // canary does not stand for its slot, whose old task stays.
-func (in Input) slots(apart bool) (replicas, canaries []slot) {
+func (in *Input) slots(apart bool) (replicas, canaries []slot) {
 	if !apart {
 		return in.slotsOf(slices.Clone(in.Tasks)), nil
 	}
@@ -39,18 +39,6 @@ func (in Input) slots(apart bool) (replicas, canaries []slot) {
 		}
 	}
 	return in.slotsOf(old), in.slotsOf(current)
-}
-
-// ofCanary returns a trouble that says that it is a canary's.
-func (t trouble) ofCanary(service string) trouble {
-	explain := t.explain
-	t.explain = func() *satl.Problem {
-		p := explain()
-		p.Cause = "canary: " + p.Cause
-		p.Advice += fmt.Sprintf(" `satl service rollback %s` removes only the canaries.", service)
-		return p
-	}
-	return t
 }
 
 // canaryProgress says what an update with canaries waits for.

@@ -49,16 +49,14 @@ func (in *Input) lookAtOthers(tx store.ReadTx, known map[string]bool) {
 		switch other := storepeek.ServiceNamed(tx, full); {
 		case facts.Stopped(&other.Spec): // not coming, although it can have a rollout, which is held for ever
 			in.Stopped = append(in.Stopped, name)
-		case isAwaited[name] && in.isComing(tx, other, known):
+		case isAwaited[name] && isComing(in, tx, other, known):
 			in.Coming = append(in.Coming, name)
 		}
 	}
 }
 
-func (in Input) isStopped(name string) bool { return slices.Contains(in.Stopped, name) }
-
 // isComing reports whether another service starts, or a job runs, within its own deadlines, or has just done so.
-func (in Input) isComing(tx store.ReadTx, svc *api.Service, known map[string]bool) bool {
+func isComing(in *Input, tx store.ReadTx, svc *api.Service, known map[string]bool) bool {
 	if is, ok := known[svc.ID]; ok {
 		return is
 	}
@@ -66,7 +64,7 @@ func (in Input) isComing(tx store.ReadTx, svc *api.Service, known map[string]boo
 	// It gets no Served: a database that is down while it recovers is still coming.
 	other := Input{ServiceView: viewOf(tx, svc, in.Nodes), Now: in.Now}
 	other.lookAtOthers(tx, known)
-	d := Of(other)
+	d := examine(&other).d
 	runs := d.Job && slices.ContainsFunc(other.Tasks, func(t *api.Task) bool { return t.Status.State <= api.TaskStateRunning })
 	arrived := (d.Job || d.Serving > 0) && in.Now.Sub(d.Since) < stepLimit
 	known[svc.ID] = d.State == satl.Updating || d.State.Settled() && (runs || arrived)
@@ -74,8 +72,8 @@ func (in Input) isComing(tx store.ReadTx, svc *api.Service, known map[string]boo
 }
 
 // followsOthers reports whether a slot has not failed, and waits only for what is coming, as in a first deploy.
-func (in Input) followsOthers(s slot) bool {
+func (s slotFacts) followsOthers() bool {
 	names := awaited(s.task)
-	missing := slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(in.Coming, name) })
+	missing := slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(s.Coming, name) })
 	return len(names) > 0 && !missing && s.failingSince.IsZero()
 }

@@ -13,6 +13,7 @@ import (
 
 	"satld/api/satl"
 	"satld/healthcheck"
+	"satld/internal/model/condition"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
 )
@@ -120,8 +121,8 @@ func TestStoppedDependency(t *testing.T) {
 		if got := Of(web.Input).Summary; got != want {
 			t.Errorf("with %d replicas: %s", replicas, got)
 		}
-		p := &satl.Problem{Required: &satl.Required{Name: "db"}}
-		if web.resolveRequired(p); p.Required.Stopped != (replicas == 0) {
+		outage := condition.Condition{Outage: condition.Outage{Service: "db"}}
+		if p := excuse(&web.Input, outage, web.has()); p.Required.Stopped != (replicas == 0) {
 			t.Errorf("with %d replicas: %+v", replicas, p.Required)
 		}
 	}

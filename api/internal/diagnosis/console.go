@@ -9,7 +9,10 @@ import (
 	"slices"
 	"strings"
 
+	"satld/api/internal/diagnosis/internal/problem"
+	"satld/api/satl"
 	"satld/healthcheck"
+	"satld/healthcheck/probe"
 	"satld/internal/util/fault"
 )
 
@@ -34,6 +37,22 @@ const reasons = `emerg|missing|invalid|denied|refused|unknown|unrecognized|unexp
 
 // consoleLines is how many lines of a task's log a problem has.
 const consoleLines = 10
+
+// withConsole adds the end of a task's log to its problem.
+func withConsole(p *problem.Problem, e healthcheck.Evidence) *problem.Problem {
+	c, kind := e.Console, p.Kind()
+	if c == nil || p.Job != "" || kind == satl.ProbePort || kind == satl.ProbeCommand { // these are no faults of the application
+		return p
+	}
+	switch probed := kind == satl.ProbeFails || kind == satl.NotReady; {
+	case kind == satl.Exits, probed && e.Phase == probe.PhaseConnect: // without a port, its last line may say what it waits for
+		p.LastWords = lastWords(stderrLast(c))
+	case probed && e.Failing():
+		p.LastWords = complaintIn(stderrLast(c))
+	}
+	p.Console = excerpt(c.Lines, p.LastWords)
+	return p
+}
 
 // excerpt returns the end of a log. If a stack trace has pushed the last words out of that, it begins with
 // their line and the first frames instead, followed by a line for the gap. Of a trace before them, it has only the last frame.

@@ -8,13 +8,14 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/api/internal/diagnosis/internal/problem"
 	"satld/healthcheck"
 	"satld/internal/model/condition"
 )
 
 // deployedLately makes revision 2 a recent deploy.
 func (w *world) deployedLately(changed difference) {
-	w.recent = recentDeploy{name: "revision 2 of web", undo: command("service", "rollback", "--to", "1", "web"), changed: changed}
+	w.recent = recentDeploy{problem.Deploy{Number: 2, Before: 1}, changed}
 }
 
 func TestFailureAfterADeployNamesIt(t *testing.T) {
@@ -63,7 +64,7 @@ func TestOnlyARecentUpdateIsNamed(t *testing.T) {
 		w := newWorld()
 		w.Service.UpdateStatus = status
 		w.failed(crashed, 3)
-		if recent := w.readRecentDeploy(nil); recent.name != "" {
+		if recent := readRecentDeploy(&w.Input, nil); recent.Number != 0 {
 			t.Errorf("%s: %+v", name, recent)
 		}
 	}

@@ -468,7 +468,10 @@ func TestSecondCause(t *testing.T) {
 func TestReservationBesideTheLargestNode(t *testing.T) {
 	w := newWorld()
 	w.Nodes["n1"].Description.Resources = &api.Resources{NanoCPUs: 2e9, MemoryBytes: 1 << 30}
-	if got := w.reserved(&api.Resources{NanoCPUs: 4e9}); len(got) != 1 || got[0] != "it reserves 4 CPUs, and the largest node has 2" {
+	w.Service.Spec.Task.Resources = &api.ResourceRequirements{Reservations: &api.Resources{NanoCPUs: 4e9}}
+	w.constrain()
+	lackRoom(w.Tasks[0])
+	if got := Of(w.Input).Problem.Evidence; len(got) != 2 || got[1] != "it reserves 4 CPUs, and the largest node has 2" {
 		t.Errorf("got %q", got)
 	}
 }

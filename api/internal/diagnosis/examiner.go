@@ -126,14 +126,14 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 			}
 		}
 		for _, svc := range services {
-			in := Input{ServiceView: viewOf(tx, svc, nodes), Now: now, Selected: len(ids) > 0, Silent: silent}
-			in.Jobs, in.Needs = in.awaitedJobs(tx), needs(tx, svc)
-			in.hidden = in.hiddenFromPeers(storepeek.EachService(tx))
-			in.neighbours = in.readNeighbours(tx)
-			in.apart, in.awaitedPeer = in.readApart(tx), in.readAwaitedPeer(tx)
+			in := &Input{ServiceView: viewOf(tx, svc, nodes), Now: now, Selected: len(ids) > 0, Silent: silent}
+			in.Jobs, in.Needs = awaitedJobs(in, tx), needs(tx, svc)
+			in.hidden = hiddenFromPeers(in, storepeek.EachService(tx))
+			in.neighbours = readNeighbours(in, tx)
+			in.apart, in.awaitedPeer = readApart(in, tx), readAwaitedPeer(in, tx)
 			in.conversion = orchestrator.ConversionOf(tx, svc, now)
 			in.Undone, in.undid = readUndone(tx, svc)
-			in.recent, in.upSince = in.readRecentDeploy(tx), in.readUpSince(tx)
+			in.recent, in.upSince = readRecentDeploy(in, tx), readUpSince(in, tx)
 			in.Required, in.IgnoredLabels = requiredBy(tx, svc), x.ignoredLabels(svc)
 			if in.Selected {
 				in.watches = orchestrator.WatchesOf(tx, svc, now)
@@ -147,7 +147,7 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 			if in.Served, err = served.Of(tx, svc.ID); err != nil {
 				x.Log.Warn("cannot read whether service has served", "service", in.name(), "err", err)
 			}
-			inputs = append(inputs, in)
+			inputs = append(inputs, *in)
 		}
 	})
 	if x.Cluster.LeaderID() == "" {
@@ -250,4 +250,13 @@ func nodeStatuses(nodes map[string]*api.Node, inputs []Input, leader string) []s
 	}
 	slices.SortFunc(all, func(a, b satl.NodeStatus) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
 	return all
+}
+
+// ignoredLabels returns the warnings about the labels of a service and of its containers.
+func (x Examiner) ignoredLabels(s *api.Service) []string {
+	c := s.Spec.Task.GetContainer()
+	if c == nil {
+		return nil
+	}
+	return slices.Concat(x.IgnoredLabels(s.Spec.Annotations.Labels), x.IgnoredLabels(c.Labels))
 }

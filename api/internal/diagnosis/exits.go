@@ -3,36 +3,84 @@
 package diagnosis
 
 import (
-	"fmt"
+	"slices"
+	"syscall"
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/api/satl"
-	"satld/internal/model/facts"
-	"satld/internal/model/remedy"
-	"satld/internal/model/traits"
+	"satld/api/internal/diagnosis/internal/problem"
+	"satld/healthcheck"
+	"satld/internal/host/program"
 )
 
-// mayBeLostWorker reports whether a completed task has lasted like a worker, and its file does not say whether it is one.
-func (in Input) mayBeLostWorker(t *api.Task) bool {
-	return facts.MayComplete(&in.Service.Spec) && facts.Lasted(t)
+// hasCrashed reports whether a task's node knows that its process has ended by itself.
+func hasCrashed(e healthcheck.Evidence) bool {
+	return e.Compute != nil && e.Compute.Crashed && e.Compute.ExitCode != nil
 }
 
-func (in Input) lostWorker(*api.Task) *satl.Problem {
-	return &satl.Problem{
-		Kind: satl.Exits, Cause: "has exited with code 0 and is not restarted, although the service has run for over a minute",
-		Advice: "If it is meant to keep running, say so" + in.how(remedy.AlwaysRestart.On()) + " If it is meant to run once in each deploy, say so" + in.how(remedy.NoRestart.On()),
+// survivedOOM reports whether a task ran on after a kill for memory, so that it may have ended for another reason.
+func survivedOOM(code int, e healthcheck.Evidence) bool {
+	return e.Compute != nil && e.Compute.OOMKills > 0 && code != 128+int(syscall.SIGKILL)
+}
+
+// ended returns why the process of a task has ended, according to evidence with its exit code.
+func ended(in *Input, spec *api.TaskSpec, e healthcheck.Evidence) *problem.Problem {
+	switch code := *e.Compute.ExitCode; {
+	case e.Defect != nil:
+		return defective(in, *e.Defect)
+	case e.Compute.OOMKilled && !survivedOOM(code, e):
+		return killedForMemory(in, spec, e.Compute.NodeShort)
+	default:
+		return exit(in, code, e)
 	}
 }
 
-// endedServer returns the trouble of a service that publishes a port, and all of whose tasks have completed.
-func (in Input) endedServer(t *api.Task) trouble {
-	e := in.Service.Endpoint
-	if e == nil || len(e.Ports) == 0 || traits.LifetimeOf(&in.Service.Spec).IsJob() {
-		return trouble{}
+// defective returns the problem of a task whose command cannot be executed.
+func defective(in *Input, d program.Defect) *problem.Problem {
+	return in.has(problem.Defective.With(given{Defect: d, Path: d.Program})).Instead(createdSource(in, []string{d.Program})...)
+}
+
+// exit returns the problem of a process that has ended.
+func exit(in *Input, code int, e healthcheck.Evidence) *problem.Problem {
+	f, silent := given{ExitCode: code}, e.Console != nil && len(e.Console.Lines) == 0
+	p := in.has(problem.Crashed.With(f))
+	switch signal := syscall.Signal(code - 128); {
+	case code == 0:
+		p = in.has(problem.ExitsAndRestarts).Lead(doubtsOnCommand(in)...)
+	case code < 0:
+		p = in.has(problem.ExitUnknown)
+	case code == 126, code == 127:
+		p.Instead(problem.ShellCode)
+	case signal > 0 && signal <= syscall.SIGTERM:
+		p.Add(problem.BySignal.With(f))
 	}
-	return troubleWith(in.about(t, &satl.Problem{
-		Kind: satl.Exits, Cause: fmt.Sprintf("has exited with code 0 and is not restarted, so nothing serves port %d", e.Ports[0].PublishedPort),
-		Advice: "Keep the application in the foreground. If it is meant to end, publish no port.",
-	}))
+	if silent {
+		p.Add(problem.Seen.With(given{Text: e.Console.Note}))
+	}
+	if silent && code > 0 && code != 126 && code != 127 {
+		p.Instead(problem.LogsElsewhere)
+	}
+	if code == 127 && e.Console != nil {
+		if mistake := mistakeOfImage(complaintIn(stderrLast(e.Console))); mistake != nil {
+			return p.Instead(mistake...)
+		}
+	}
+	if code > 0 {
+		suspectLog(in, p, e)
+	}
+	suspectMounts(in, p, e)
+	suspectResources(in, p, e)
+	return p
+}
+
+// doubtsOnCommand returns why the command of a service may not start its application.
+func doubtsOnCommand(in *Input) []problem.Statement {
+	switch argv := slices.Concat(in.container().Command, in.container().Args); {
+	case in.local: // its spec lacks the command
+	case len(argv) == 0:
+		return []problem.Statement{problem.RunsImageCommand}
+	case slices.Contains(argv, "&&"):
+		return []problem.Statement{problem.RunsWithoutShell}
+	}
+	return nil
 }

@@ -3,8 +3,6 @@
 package diagnosis
 
 import (
-	"cmp"
-	"fmt"
 	"iter"
 	"net/netip"
 	"slices"
@@ -12,7 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/api/satl"
+	"satld/api/internal/diagnosis/internal/problem"
 	"satld/cluster/allocator"
 	"satld/cluster/networkops"
 	"satld/cluster/objects"
@@ -36,7 +34,7 @@ const (
 )
 
 // readNeighbours returns how other services reach this one. Only a firewall makes that matter, so it usually reads nothing.
-func (in Input) readNeighbours(tx store.ReadTx) neighbours {
+func readNeighbours(in *Input, tx store.ReadTx) neighbours {
 	reports := func(t *api.Task) bool { return swarmspec.EngineLabel(in.Nodes[t.NodeID], hostdrops.Label) != "" }
 	if !slices.ContainsFunc(in.Tasks, reports) || !sharesNetwork(in.Service, storepeek.EachService(tx)) {
 		return noNeighbours
@@ -60,10 +58,10 @@ func sharesNetwork(s *api.Service, all iter.Seq[*api.Service]) bool {
 	return false
 }
 
-// droppedTraffic returns the trouble of a service with a serving task whose clients the firewall of its node keeps away.
-func (in Input) droppedTraffic() trouble {
+// droppedTraffic applies to a service with a serving task whose clients the firewall of its node keeps away.
+func droppedTraffic(in *Input) *trouble {
 	if traits.LifetimeOf(&in.Service.Spec).IsJob() {
-		return trouble{}
+		return nil
 	}
 	for _, t := range in.Tasks {
 		// An unreadable report is that of a later release. `satl info` on the node still has the warning.
@@ -75,42 +73,41 @@ func (in Input) droppedTraffic() trouble {
 			continue
 		}
 		for _, drop := range report.Drops {
-			what := cmp.Or(in.droppedPort(drop), in.droppedNeighbours(drop))
-			if what == "" {
-				continue
+			if p := dropped(in, drop, in.Host(t.NodeID)); p != nil {
+				p.Node = fault.Line(in.Host(t.NodeID))
+				return troubleWith(p.Since(loop.Earlier(loop.Later(report.Since, swarmspec.Time(in.Service.Meta.CreatedAt)), in.Now)))
 			}
-			node := in.Host(t.NodeID)
-			return troubleWith(&satl.Problem{
-				Kind: satl.FirewallDrops, Cause: fault.Line(fmt.Sprintf("%s on node %s drops %s", drop.Firewall, node, what)),
-				Advice: fault.Line(drop.Advice(node)), Node: fault.Line(node),
-				Evidence: []string{"probes pass, because the node does not have to forward them"},
-				At:       loop.Earlier(loop.Later(report.Since, swarmspec.Time(in.Service.Meta.CreatedAt)), in.Now),
-			})
 		}
 	}
-	return trouble{}
+	return nil
 }
 
-// droppedPort names the first published port that a drop closes, or returns "".
-func (in Input) droppedPort(drop hostdrops.Drop) string {
-	if !drop.Published || in.Service.Endpoint == nil || objects.InNetwork(in.Service, networkops.HostID) {
-		return ""
+// dropped returns the problem that a drop on a node causes, or nil.
+func dropped(in *Input, drop hostdrops.Drop, node string) *problem.Problem {
+	if port := forwardedPort(in); drop.Published && port != nil {
+		return in.has(problem.DropsPort.With(given{Drop: drop, Node: node, Port: uint16(port.PublishedPort), Protocol: objects.Lower(port.Protocol)}))
+	}
+	if in.neighbours == byVirtualIP && drop.Virtual || in.neighbours == byAddress && drop.Direct {
+		return in.has(problem.DropsNeighbours.With(given{Drop: drop, Node: node}))
+	}
+	return nil
+}
+
+// forwardedPort returns the first published port whose connections of other hosts a node forwards, or nil.
+func forwardedPort(in *Input) *api.PortConfig {
+	if in.Service.Endpoint == nil || objects.InNetwork(in.Service, networkops.HostID) {
+		return nil
 	}
 	for _, p := range in.Service.Endpoint.Ports {
-		// With the PROXY protocol, the host accepts the connection, and opens another one itself.
-		proxied := p.Protocol == api.ProtocolTCP && in.Service.Spec.Annotations.Labels[swarmspec.LabelProxyProtocol] != ""
 		public := slices.ContainsFunc(portaddr.Addrs(p.Name), func(a netip.Addr) bool { return !a.IsLoopback() && !a.Is6() })
-		if public && !proxied {
-			return fmt.Sprintf("the connections of other hosts to port %d/%s", p.PublishedPort, objects.Lower(p.Protocol))
+		if public && !proxied(in, p) {
+			return p
 		}
 	}
-	return ""
+	return nil
 }
 
-// droppedNeighbours names the connections of other services if a drop ends them, or returns "".
-func (in Input) droppedNeighbours(drop hostdrops.Drop) string {
-	if in.neighbours == byVirtualIP && drop.Virtual || in.neighbours == byAddress && drop.Direct {
-		return "the connections of other services to it"
-	}
-	return ""
+// proxied reports whether a port has the PROXY protocol. The host then accepts the connection, and opens another one itself.
+func proxied(in *Input, p *api.PortConfig) bool {
+	return p.Protocol == api.ProtocolTCP && in.labels()[swarmspec.LabelProxyProtocol] != ""
 }

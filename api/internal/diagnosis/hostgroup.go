@@ -3,21 +3,18 @@
 package diagnosis
 
 import (
-	"fmt"
-
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/api/satl"
+	"satld/api/internal/diagnosis/internal/problem"
 	"satld/cluster/objects"
 	"satld/internal/model/hostgroup"
 	"satld/internal/store/storepeek"
-	"satld/internal/util/fault"
 )
 
 // readApart returns a note if a service runs on another node than the first of its peers in the host's network, or nil.
 // A service with constraints is where its user wants it.
-func (in Input) readApart(tx store.ReadTx) *satl.Note {
+func readApart(in *Input, tx store.ReadTx) *problem.Problem {
 	own := onlyNode(in.Tasks)
 	if own == "" || len(in.Nodes) < 2 || hostgroup.Constrained(&in.Service.Spec) {
 		return nil
@@ -31,24 +28,22 @@ func (in Input) readApart(tx store.ReadTx) *satl.Note {
 		if theirs == own || pinned && !hostgroup.Pinned(tx, peer) { // then the peer should follow
 			return nil
 		}
-		advice := in.words().Restart() + " moves it there, if it fits."
+		f := given{Node: in.Host(own), Service: peer.Spec.Annotations.Name, Text: in.Host(theirs)}
 		if pinned {
-			advice = "Move the data of one of them to the other's node. `satl volume ls` lists the volumes."
+			return in.has(problem.PinnedApart.With(f))
 		}
-		return &satl.Note{Kind: satl.RunsApart, Advice: advice, Text: fault.Line(fmt.Sprintf(
-			"it runs on node %s, so it does not reach %s on localhost, which runs on node %s", in.Host(own), peer.Spec.Annotations.Name, in.Host(theirs)))}
+		return in.has(problem.RunsApart.With(f))
 	}
 	return nil
 }
 
-// readAwaitedPeer returns why a service waits for the node of a peer in the host's network, or "".
-func (in Input) readAwaitedPeer(tx store.ReadTx) string {
+// readAwaitedPeer returns why a service waits for the node of a peer in the host's network, or nil.
+func readAwaitedPeer(in *Input, tx store.ReadTx) *problem.Problem {
 	n, peer := hostgroup.Awaited(tx, in.Service, func(n *api.Node) bool { return whyUnavailable(n) == "" })
 	if n == nil {
-		return ""
+		return nil
 	}
-	return fault.Line(fmt.Sprintf("it shares the host's network with %s on node %s, which %s",
-		peer.Spec.Annotations.Name, objects.HostName(n), whyUnavailable(n)))
+	return in.has(problem.PeerElsewhere.With(given{Service: peer.Spec.Annotations.Name, Node: objects.HostName(n), Text: whyUnavailable(n)}))
 }
 
 // onlyNode returns the node of the tasks that run and should stay, or "" if there is none or several.

@@ -3,24 +3,22 @@
 package diagnosis
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/api/satl"
+	"satld/api/internal/diagnosis/internal/problem"
 	"satld/cluster/objects"
 	"satld/internal/model/depends"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
-	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 )
 
 // awaitedJobs reads the jobs that the service's update or its first tasks wait for.
-func (in Input) awaitedJobs(tx store.ReadTx) map[string]*Input {
+func awaitedJobs(in *Input, tx store.ReadTx) map[string]*Input {
 	labels := in.Service.Spec.Annotations.Labels
 	if labels[depends.LabelAfter] == "" {
 		return nil
@@ -41,49 +39,49 @@ func (in Input) awaitedJobs(tx store.ReadTx) map[string]*Input {
 	return jobs
 }
 
-// jobFailure returns the problem of a job in the start order, without a kind, or nil if it has none.
-func (in Input) jobFailure(name string) *satl.Problem {
-	job := in.Jobs[name]
-	if job == nil {
+// jobFailure returns the problem that a job in the start order causes, or nil if it has none.
+func jobFailure(in *Input, name string) *problem.Problem {
+	if in.Jobs[name] == nil {
 		return nil
 	}
-	d := Of(*job)
-	if d.Problem == nil {
+	job := examine(in.Jobs[name])
+	if job.problem == nil {
 		return nil
 	}
-	advice := fmt.Sprintf("See `satl status %s`.", d.Name)
-	if d.State.Broken() {
-		advice += " Correct the job and deploy again, or repeat it with " + job.words().Restart() + "."
+	p := in.has(problem.JobFails.With(given{Service: job.name(), Inner: job.problem})).Since(job.problem.At)
+	if job.d.State.Broken() {
+		p.Add(problem.RepeatJob.With(given{Holder: job.subject()}))
 	}
-	return &satl.Problem{
-		Job: d.Name, Cause: "job " + d.Name + ": " + d.Problem.Cause, Evidence: d.Problem.Evidence,
-		Console: d.Problem.Console, LastWords: d.Problem.LastWords, At: d.Problem.At,
-		Advice: advice,
-	}
+	p.Job, p.Console, p.LastWords = job.name(), job.problem.Console, job.problem.LastWords
+	return p
 }
 
-// waitForJob returns the trouble of an update that waits for a job. A job that fails may pass at its next attempt.
-func (in Input) waitForJob(name string, d satl.Diagnosis) trouble {
-	job := in.Jobs[name]
-	if p := in.jobFailure(name); p != nil {
-		p.Kind, p.At = satl.Waiting, d.Rollout.Started
-		own, t := Of(*job), troubleWith(p)
-		t.tentative = !own.State.Broken() || in.Now.Sub(loop.Later(own.Since, p.At)) < stepLimit
-		return t
+func pausedByJob(x *exam) *trouble {
+	rollout := x.rollout()
+	if rollout.Phase != rolloutstate.PausedByJob {
+		return nil
+	}
+	p := jobFailure(x.Input, rollout.Job)
+	if p == nil {
+		p = x.has(problem.JobHasFailed.With(given{Service: rollout.Job, Text: rollout.Detail})).Since(rollout.StartedAt)
+	}
+	return troubleWith(p.Add(problem.PausedByJob.With(given{Service: rollout.Job})))
+}
+
+// awaitsJob applies to an update that waits for a job. A job that fails may pass at its next attempt.
+func awaitsJob(x *exam) *trouble {
+	rollout := x.rollout()
+	if rollout.Phase != rolloutstate.AwaitingJob {
+		return nil
+	}
+	job := x.Jobs[rollout.Job]
+	if p := jobFailure(x.Input, rollout.Job); p != nil {
+		own := examine(job).d
+		mayPass := !own.State.Broken() || x.Now.Sub(loop.Later(own.Since, rollout.StartedAt)) < stepLimit
+		return troubleWith(p.Since(rollout.StartedAt)).tentativeIf(mayPass)
 	}
 	if job != nil && slices.ContainsFunc(job.Tasks, func(t *api.Task) bool { return t.Status.State <= api.TaskStateRunning }) {
-		return trouble{} // the job has its own deadlines
+		return noTrouble // the job has its own deadlines
 	}
-	return in.stalledRollout(d)
-}
-
-// pausedByJob returns the problem of an update that a job has paused.
-func (in Input) pausedByJob(name, why string, d satl.Diagnosis) *satl.Problem {
-	p := in.jobFailure(name)
-	if p == nil {
-		p = &satl.Problem{Cause: fault.Line("job " + name + ": " + why), Evidence: []string{}, At: d.Rollout.Started, Advice: "Deploy again."}
-	}
-	p.Kind, p.Cause = satl.RolloutPaused, "the rollout is paused: "+p.Cause
-	p.Advice += fmt.Sprintf(" To give the update up, run `satl service rollback %s`.", d.Name)
-	return p
+	return stalled(x)
 }

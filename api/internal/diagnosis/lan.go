@@ -7,11 +7,10 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/api/internal/diagnosis/internal/problem"
 	"satld/internal/model/condition"
 	"satld/swarmspec"
 )
-
-const stillOnLAN = "clients on the LAN still reach it"
 
 // Reword returns why a task does not serve, without calling it withdrawn if it still answers on a LAN. Nodes cannot
 // send that text, because earlier releases read theirs.
@@ -20,5 +19,5 @@ func Reword(t *api.Task, why string) string {
 	if !withdrawn || !swarmspec.OnLAN(t) || condition.Of(t).Holds&(condition.Paused|condition.Stopped) != 0 {
 		return why
 	}
-	return rest + "; " + stillOnLAN
+	return rest + "; " + problem.StillOnLAN
 }

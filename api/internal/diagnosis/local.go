@@ -93,7 +93,7 @@ func (x Examiner) Local(ctx context.Context, host string, evidence func(context.
 	return s, nil
 }
 
-func (in Input) named(name string) bool {
+func (in *Input) named(name string) bool {
 	return name != "" && slices.Contains([]string{in.Service.ID, in.Service.Spec.Annotations.Name, stacks.Of(&in.Service.Spec)}, name)
 }
 

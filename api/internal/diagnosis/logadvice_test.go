@@ -9,7 +9,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/api/satl"
+	"satld/api/internal/diagnosis/internal/problem"
 	"satld/healthcheck"
 	"satld/healthcheck/probe"
 	"satld/internal/model/dockerlabel"
@@ -47,7 +47,7 @@ func TestAdviceForAnExitWithoutError(t *testing.T) {
 	} {
 		w := newWorld()
 		w.Service.Spec.Task.GetContainer().Args = args
-		if got := w.exits(0, healthcheck.Evidence{}).Advice; !strings.HasPrefix(got, want) {
+		if got := exit(&w.Input, 0, healthcheck.Evidence{}).Words().Advice; !strings.HasPrefix(got, want) {
 			t.Errorf("%q: %s", args, got)
 		}
 	}
@@ -128,7 +128,7 @@ func TestAdviceFitsTheLog(t *testing.T) {
 func TestConsoleBeginsAtTheLastFrame(t *testing.T) {
 	want := []string{`  File "/app/app.py", line 2`, "    import requests", "ModuleNotFoundError: No module named 'requests'", "[INFO] Shutting down: Master"}
 	log := slices.Concat([]string{"Traceback:"}, slices.Repeat([]string{`  File "<frozen>", line 1`}, 9), want[:2], []string{"    ^^^^~~"}, want[2:])
-	if got := withConsole(&satl.Problem{Kind: satl.Exits}, healthcheck.Evidence{Console: healthcheck.Tail(log)}).Console; !slices.Equal(got, want) {
+	if got := withConsole(newWorld().has(problem.Crashed), healthcheck.Evidence{Console: healthcheck.Tail(log)}).Console; !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
 	}
 }

@@ -43,7 +43,7 @@ func TestDataOnANodeThatTakesNoTasks(t *testing.T) {
 		x := w.task(api.TaskStatePending, 100, 100)
 		x.NodeID, x.Status.Err = "", "no suitable node"
 		orchestrator.BindToVolume(x, "data", "n2", "n2")
-		if p := Of(w.Input).Problem; p == nil || p.Cause != "volume data is on node n2, which "+want || p.Advice != awaitsData {
+		if p := Of(w.Input).Problem; p == nil || p.Cause != "volume data is on node n2, which "+want || !strings.HasPrefix(p.Advice, "The task waits for its data") {
 			t.Errorf("%s: %+v", want, p)
 		}
 		if text := orchestrator.ErrorOf(x); strings.Contains(text, "room") {

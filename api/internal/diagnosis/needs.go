@@ -11,7 +11,6 @@ import (
 	"satld/internal/model/depends"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/store/storepeek"
-	"satld/orchestrator"
 	"satld/swarmspec"
 )
 
@@ -36,12 +35,4 @@ func fullName(tx store.ReadTx, labels map[string]string, name string) (string, b
 		return s.Spec.Annotations.Name, true // a label may spell it in another case
 	}
 	return name, false
-}
-
-// exhausted reports whether a slot stays empty because its restart budget is spent.
-func exhausted(slots []slot) bool {
-	return slices.ContainsFunc(slots, func(s slot) bool {
-		_, is := orchestrator.Exhausted(s.task)
-		return is
-	})
 }

@@ -4,14 +4,14 @@ package diagnosis
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/api/internal/diagnosis/internal/problem"
 	"satld/api/satl"
 	"satld/cluster/objects"
+	"satld/internal/host/oom"
 	"satld/internal/model/nodefault"
 	"satld/internal/model/volumeapi"
 	"satld/internal/util/fault"
@@ -46,32 +46,11 @@ func reportedFaults(n *api.Node, _ time.Time) (faults []satl.NodeFault) {
 	return faults
 }
 
-// limitNotes says where tasks of the service run without their limits.
-func (in Input) limitNotes() []satl.Note {
-	var hosts []string
-	for _, t := range in.Tasks {
-		n := in.Nodes[t.NodeID]
-		if n == nil || t.DesiredState > api.TaskStateCompleted || !hasLimits(&t.Spec) {
-			continue
-		}
-		if swarmspec.EngineLabel(n, string(nodefault.Limits)) != "" {
-			hosts = append(hosts, objects.HostName(n))
-		}
-	}
-	if len(hosts) == 0 {
+// shortOfMemory warns of a node whose kernel has lately killed processes for lack of memory.
+func shortOfMemory(n *api.Node, _ time.Time) []satl.NodeFault {
+	if swarmspec.EngineLabel(n, oom.Label) == "" {
 		return nil
 	}
-	slices.Sort(hosts)
-	return []satl.Note{{
-		Kind: satl.LimitsIgnored, Text: fault.Line("its resource limits are not enforced on " + strings.Join(slices.Compact(hosts), ", ")),
-		Advice: "Put kern.racct.enable=1 into /boot/loader.conf there, and reboot.",
-	}}
-}
-
-func hasLimits(spec *api.TaskSpec) bool {
-	if c := spec.GetContainer(); c != nil && c.PidsLimit > 0 {
-		return true
-	}
-	r := spec.Resources
-	return r != nil && r.Limits != nil && (r.Limits.MemoryBytes > 0 || r.Limits.NanoCPUs > 0)
+	text := fmt.Sprintf("node %s was short of memory, and the kernel has killed processes of containers. %s", objects.HostName(n), problem.ShortageAdvice)
+	return []satl.NodeFault{{Kind: satl.FaultMemory, Text: text, Warning: true}}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/api/internal/diagnosis/internal/problem"
 	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/internal/host/platform"
@@ -114,7 +115,7 @@ func (x Examiner) shortDisks(n *api.Node, _ time.Time) (faults []satl.NodeFault)
 		if d.Level == diskspace.Enough {
 			continue
 		}
-		text := fault.Line(fmt.Sprintf("%s on node %s %s. %s", d.Name(), objects.HostName(n), d.State(), spaceAdvice(d)))
+		text := fault.Line(fmt.Sprintf("%s on node %s %s. %s", d.Name(), objects.HostName(n), d.State(), problem.SpaceAdvice(d)))
 		faults = append(faults, satl.NodeFault{Kind: satl.FaultDisk, Text: text, Warning: d.Level == diskspace.Low})
 	}
 	return faults

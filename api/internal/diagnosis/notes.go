@@ -6,95 +6,234 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/api/internal/diagnosis/internal/problem"
 	"satld/api/satl"
+	"satld/cluster/objects"
 	"satld/healthcheck"
 	"satld/internal/model/advisory"
 	"satld/internal/model/condition"
+	"satld/internal/model/nodefault"
+	"satld/internal/model/portaddr"
 	"satld/internal/model/remedy"
-	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskopts"
-	"satld/internal/util/fault"
+	"satld/internal/model/traits"
+	"satld/orchestrator"
+	"satld/swarmspec"
 )
 
-const oomNote = "the kernel has killed a process of it for memory"
+// remarks are the notes that one rule has found.
+type remarks = []*problem.Problem
 
-// notes returns the remarks about a service whose diagnosis is otherwise complete. They cost no request to a node.
-func (in Input) notes(d satl.Diagnosis) (notes []satl.Note) {
-	add := func(kind satl.NoteKind, text, advice string) {
-		if d.Problem == nil || d.Problem.Cause != text {
-			notes = append(notes, satl.Note{Kind: kind, Text: text, Advice: advice})
+// notes returns the remarks about a service. They cost no request to a node.
+func (x *exam) notes() (notes []satl.Note) {
+	for _, rule := range []func(*exam) remarks{
+		missingAddresses,
+		sharedPorts,
+		unusedPort,
+		doubtfulHealthLabel,
+		avoidedNodes,
+		ignoredLimits,
+		otherCause,
+		awaitedMembers,
+		runsApart,
+		survivedKill,
+		pinnedClients,
+		ignoredSettings,
+		missingServices,
+		passingRedirect,
+		missingProbe,
+		noAccess,
+	} {
+		for _, p := range rule(x) {
+			notes = append(notes, p.Note())
 		}
-	}
-	if p := d.Also; p != nil {
-		add(satl.OtherCause, fmt.Sprintf("task %s has another problem: %s", p.Task, p.Cause), p.Advice)
-	}
-	if members := rolloutstate.Of(in.Service.UpdateStatus).AwaitedMembers; members != "" {
-		add(satl.AwaitsMembers, fault.Line("to keep a majority of the members serving, its rollout waits for "+members),
-			"It continues by itself when they serve.")
-	}
-	if in.apart != nil {
-		notes = append(notes, *in.apart)
-	}
-	var killed, redirected *api.Task
-	var unprobed, pinned bool
-	for _, t := range in.Tasks {
-		if t.Status.State != api.TaskStateRunning {
-			continue
-		}
-		c := condition.Of(t)
-		unprobed, pinned = unprobed || c.Unprobed && c.Advisory.Finding == advisory.Unwatched, pinned || c.Pinned
-		if c.OOMKill && (killed == nil || t.ID < killed.ID) {
-			killed = t
-		}
-		if c.Redirect != 0 && (redirected == nil || t.ID < redirected.ID) && expectRedirect(t) != nil {
-			redirected = t
-		}
-	}
-	if killed != nil {
-		add(in.survivedKill(killed))
-	}
-	if pinned {
-		add(satl.ClientsPinned, "clients keep their connections to the older tasks, so the new tasks get none of their requests",
-			"Limit the age of connections in the client's pool or in the server: keepalive_time in nginx, MaxConnectionAge in gRPC.")
-	}
-	for _, warning := range in.IgnoredLabels {
-		add(satl.IgnoredLabel, fault.Line(warning), "Correct or remove the label.")
-	}
-	if keys := taskopts.Ignored(in.Service.Spec.Annotations.Labels); len(keys) > 0 {
-		add(satl.IgnoredKeys, fault.Line("keys of its Compose file that have no effect: "+strings.Join(keys, ", ")),
-			"Check that the service works without them. Each deploy says why.")
-	}
-	for _, name := range slices.Sorted(maps.Keys(in.Required)) {
-		if in.Required[name] == "" {
-			text, advice := in.missingRequired(name)
-			add(satl.RequiredMissing, text, advice)
-		}
-	}
-	if redirected != nil {
-		add(satl.Redirect, fmt.Sprintf("its probe passes on a redirect (HTTP %d), and does not check the page behind it", condition.Of(redirected).Redirect),
-			"Probe a path that answers by itself. If the redirect is what should pass, name its status"+in.how(expectRedirect(redirected)...))
-	}
-	unprobed = unprobed || lacksProbe(healthcheck.SpecOf(&api.Task{Spec: in.Service.Spec.Task, Endpoint: in.Service.Endpoint}))
-	if !d.Job && d.Desired > 0 && unprobed {
-		add(satl.NoProbe, "no probe: a task counts as healthy as long as it runs", in.addProbe())
-	}
-	if slices.ContainsFunc(in.Tasks, runsWaived) {
-		add(satl.NoProbe, waivedNote, in.waivedAdvice())
 	}
 	return notes
 }
 
-// ignoredLabels returns the warnings about the labels of a service and of its containers.
-func (x Examiner) ignoredLabels(s *api.Service) []string {
-	c := s.Spec.Task.GetContainer()
-	if c == nil {
+// firstRunning returns the running task with the lowest ID for which a test holds, or nil.
+func (x *exam) firstRunning(test func(*api.Task, condition.Condition) bool) (first *api.Task) {
+	for _, t := range x.Tasks {
+		if t.Status.State == api.TaskStateRunning && (first == nil || t.ID < first.ID) && test(t, condition.Of(t)) {
+			first = t
+		}
+	}
+	return first
+}
+
+func missingAddresses(x *exam) (all remarks) {
+	if x.Service.Endpoint == nil || len(x.Nodes) == 0 {
 		return nil
 	}
-	return slices.Concat(x.IgnoredLabels(s.Spec.Annotations.Labels), x.IgnoredLabels(c.Labels))
+	for _, a := range portaddr.Singles(x.Service.Endpoint.Ports...) {
+		mayHave := func(n *api.Node) bool { return !portaddr.NodeLacks(n, a) }
+		if !slices.ContainsFunc(slices.Collect(maps.Values(x.Nodes)), mayHave) {
+			all = append(all, x.has(problem.AddressMissing.With(given{Source: a.String(), Text: portaddr.AliasAdvice(a)})))
+		}
+	}
+	return all
+}
+
+func sharedPorts(x *exam) (all remarks) {
+	const most = 5 // a range of ports, or many nodes, would flood the status
+	for _, port := range claimedPorts(x.Input) {
+		if !port.lost && len(all) < most {
+			all = append(all, x.has(problem.PortShared.With(given{Text: port.text})))
+		}
+	}
+	for _, port := range takenPorts(x.Input) {
+		if !port.blocks {
+			all = append(all, x.has(problem.PortOfProcess.With(port.at)))
+		}
+	}
+	return all
+}
+
+func unusedPort(x *exam) remarks {
+	for _, s := range x.allSlots() {
+		r := condition.Of(s.task).Ports
+		if r != nil && len(r.Closed) > 0 && s.serving > 0 && !traits.TaskLifetime(s.task).IsJob() && !closedMatters(s.task, r) {
+			return remarks{x.has(problem.PortUnused.With(given{Closed: r.Closed[0]}))}
+		}
+	}
+	return nil
+}
+
+// doubtfulHealthLabel applies to a task that lacks an answer, unless that is the service's problem.
+func doubtfulHealthLabel(x *exam) remarks {
+	if x.problem != nil && x.problem.Kind() == satl.ImageHealth {
+		return nil
+	}
+	for _, s := range x.allSlots() {
+		state := condition.Of(s.task).Advisory
+		if s.task.Status.State != api.TaskStateRunning || !state.Lacks() || state.Finding == advisory.Untried {
+			continue
+		}
+		p := x.has(healthLabel(x.Input, state))
+		switch {
+		case state.Doubt != advisory.NoDoubt:
+			p.Lead(problem.LabelInDoubt)
+		case !state.Passed && !failsHealthLabel(s.task, x.Now):
+			p.Lead(problem.MayBeStarting.With(given{Limit: orchestrator.StartWait(s.task)}))
+		}
+		return remarks{p}
+	}
+	return nil
+}
+
+// avoidedNodes applies to a service that follows its application's health, if that is unhealthy beside a serving task.
+func avoidedNodes(x *exam) remarks {
+	if !slices.ContainsFunc(x.Tasks, func(t *api.Task) bool { return condition.Of(t).App.Avoided() }) {
+		return nil
+	}
+	rules, row := map[string]string{}, problem.AllAvoided // by host
+	for _, t := range x.Tasks {
+		switch app := condition.Of(t).App; {
+		case !x.serves(t):
+		case app.Avoided():
+			rules[x.Host(t.NodeID)] = app.Unhealthy
+		default:
+			row = problem.NodesAvoided
+		}
+	}
+	if len(rules) == 0 {
+		return nil
+	}
+	hosts := slices.Sorted(maps.Keys(rules))
+	return remarks{x.has(row.With(given{Names: hosts, Node: hosts[0], Text: rules[hosts[0]]}))}
+}
+
+func ignoredLimits(x *exam) remarks {
+	var hosts []string
+	for _, t := range x.Tasks {
+		n := x.Nodes[t.NodeID]
+		if n != nil && t.DesiredState <= api.TaskStateCompleted && hasLimits(&t.Spec) && swarmspec.EngineLabel(n, string(nodefault.Limits)) != "" {
+			hosts = append(hosts, objects.HostName(n))
+		}
+	}
+	if len(hosts) == 0 {
+		return nil
+	}
+	slices.Sort(hosts)
+	return remarks{x.has(problem.LimitsIgnored.With(given{Names: slices.Compact(hosts)}))}
+}
+
+func hasLimits(spec *api.TaskSpec) bool {
+	c, limits := spec.GetContainer(), limitsOf(spec)
+	return c != nil && c.PidsLimit > 0 || limits.MemoryBytes > 0 || limits.NanoCPUs > 0
+}
+
+func otherCause(x *exam) remarks {
+	if x.also == nil {
+		return nil
+	}
+	return remarks{x.also.Clone().Add(problem.OtherCause.With(given{TaskID: x.also.Task}))}
+}
+
+func awaitedMembers(x *exam) remarks {
+	if members := x.rollout().AwaitedMembers; members != "" {
+		return remarks{x.has(problem.AwaitsMembers.With(given{Text: members}))}
+	}
+	return nil
+}
+
+func runsApart(x *exam) remarks {
+	if x.apart == nil {
+		return nil
+	}
+	return remarks{x.apart}
+}
+
+func survivedKill(x *exam) remarks {
+	t := x.firstRunning(func(_ *api.Task, c condition.Condition) bool { return c.OOMKill })
+	if t == nil {
+		return nil
+	}
+	f := given{TaskID: x.taskName(t.Slot, t.NodeID)}
+	if condition.Of(t).NodeShort {
+		return remarks{x.has(problem.SurvivedShortage.With(f))}
+	}
+	return remarks{x.has(problem.SurvivedKill.With(f), moreMemory(x.Input))}
+}
+
+func pinnedClients(x *exam) remarks {
+	if x.firstRunning(func(_ *api.Task, c condition.Condition) bool { return c.Pinned }) == nil {
+		return nil
+	}
+	return remarks{x.has(problem.ClientsPinned)}
+}
+
+func ignoredSettings(x *exam) (all remarks) {
+	for _, warning := range x.IgnoredLabels {
+		all = append(all, x.has(problem.IgnoredLabel.With(given{Text: warning})))
+	}
+	if keys := taskopts.Ignored(x.labels()); len(keys) > 0 {
+		all = append(all, x.has(problem.IgnoredKeys.With(given{Names: keys})))
+	}
+	return all
+}
+
+func missingServices(x *exam) (all remarks) {
+	for _, name := range slices.Sorted(maps.Keys(x.Required)) {
+		if x.Required[name] != "" {
+			continue
+		}
+		if p := x.has(missingRequired(x.Input, name)); x.problem == nil || !x.problem.SameCause(p) {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+func passingRedirect(x *exam) remarks {
+	t := x.firstRunning(func(t *api.Task, c condition.Condition) bool { return c.Redirect != 0 && expectRedirect(t) != nil })
+	if t == nil {
+		return nil
+	}
+	return remarks{x.has(problem.Redirect.With(given{Status: condition.Of(t).Redirect, Changes: expectRedirect(t)}))}
 }
 
 // expectRedirect returns the changes by which the HTTP probes of a task name its redirect among the statuses that pass.
@@ -112,6 +251,24 @@ func expectRedirect(t *api.Task) (changes []remedy.Change) {
 	return changes
 }
 
+func missingProbe(x *exam) (all remarks) {
+	unprobed := func(_ *api.Task, c condition.Condition) bool {
+		return c.Unprobed && c.Advisory.Finding == advisory.Unwatched
+	}
+	spec := healthcheck.SpecOf(&api.Task{Spec: x.Service.Spec.Task, Endpoint: x.Service.Endpoint})
+	if !x.d.Job && x.d.Desired > 0 && (x.firstRunning(unprobed) != nil || lacksProbe(spec)) {
+		advice := problem.AddAnyProbe.With(given{Replaces: probeCommandKeys(x.Input)})
+		if e := x.Service.Endpoint; e != nil && len(e.Ports) == 1 && e.Ports[0].Protocol == api.ProtocolTCP {
+			advice = problem.ProbeItsPort.With(given{Port: uint16(e.Ports[0].TargetPort)})
+		}
+		all = append(all, x.has(problem.NoProbe, advice))
+	}
+	if x.firstRunning(func(_ *api.Task, c condition.Condition) bool { return c.Waived }) != nil {
+		all = append(all, x.has(problem.Waived.With(given{Replaces: probeCommandKeys(x.Input)})))
+	}
+	return all
+}
+
 // lacksProbe reports whether a spec has no probe, and does not say that it wants none.
 func lacksProbe(spec healthcheck.Spec) bool {
 	if hc := spec.Healthcheck; hc != nil && slices.Equal(hc.Test, []string{"NONE"}) || spec.Labels[healthcheck.LabelPrefix+"profile"] == healthcheck.Off.String() {
@@ -119,15 +276,4 @@ func lacksProbe(spec healthcheck.Spec) bool {
 	}
 	p, err := healthcheck.Resolve(spec)
 	return err == nil && !p.Probed
-}
-
-// addProbe returns the advice for a service without a probe.
-func (in Input) addProbe() string {
-	name := in.words().Name
-	if e := in.Service.Endpoint; e != nil && len(e.Ports) == 1 && e.Ports[0].Protocol == api.ProtocolTCP {
-		return fmt.Sprintf("Add one with %s, or at least probe its port%s If it needs none, say so with %s.",
-			name(remedy.ProbeHTTP), in.how(remedy.ProbeTCP.To(fmt.Sprint(e.Ports[0].TargetPort))), name(remedy.NoProbe))
-	}
-	return fmt.Sprintf("Add one with %s, %s or %s, or use its image's with %s. If it needs none, say so%s",
-		name(remedy.ProbeCommand), name(remedy.ProbeHTTP), name(remedy.ProbeTCP), name(remedy.ProbeInherit), in.withoutProbe())
 }

@@ -9,11 +9,10 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/api/satl"
+	"satld/api/internal/diagnosis/internal/problem"
 	"satld/internal/model/condition"
 	"satld/internal/model/restart"
 	"satld/internal/model/taskstate"
-	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/orchestrator/task"
 )
@@ -24,13 +23,14 @@ const outageLimit = time.Minute
 // recordedWithin is how soon the leader records a new outage, even in a large cluster.
 const recordedWithin = 30 * time.Second
 
-// outageSince returns satl.Diagnosis.OutageSince. lacking means that the service has fewer slots than it should.
-func (in Input) outageSince(d satl.Diagnosis, lacking bool) time.Time {
-	wanted := !d.Job && (d.Desired > 0 || lacking)
-	if d.Serving > 0 || !wanted || !in.hasServed() {
+// outageSince returns satl.Diagnosis.OutageSince.
+func (x *exam) outageSince() time.Time {
+	in := x.Input
+	wanted := !x.d.Job && (x.d.Desired > 0 || x.lacking)
+	if x.d.Serving > 0 || !wanted || !hasServed(in) {
 		return time.Time{}
 	}
-	lost := cmp.Or(in.Served.Lost, in.lastServed(), in.Now)
+	lost := cmp.Or(in.Served.Lost, lastServed(in), in.Now)
 	since := lost
 	for _, t := range in.Tasks {
 		servedMeanwhile := created(t).After(lost) && passed(t) && task.EndedByItself(t) // between two passes
@@ -45,18 +45,18 @@ func (in Input) outageSince(d satl.Diagnosis, lacking bool) time.Time {
 }
 
 // hasServed reports whether the service has served since the user started it.
-func (in Input) hasServed() bool {
+func hasServed(in *Input) bool {
 	// A first task seems to serve until its node has looked at its ports.
 	onlySeemed := func(t *api.Task) bool {
-		return t.Status.State == api.TaskStateRunning && created(t).Before(in.Served.First) && in.closedPorts(t).tentative
+		return t.Status.State == api.TaskStateRunning && created(t).Before(in.Served.First) && closedPorts(in, t).tentative
 	}
 	recorded := !in.Served.First.IsZero() && !slices.ContainsFunc(in.Tasks, onlySeemed)
-	return recorded || in.replacesServingTask()
+	return recorded || replacesServingTask(in)
 }
 
 // replacesServingTask reports whether a task that had served was stopped for a successor which is still wanted.
 // The leader has no record of a task that served only between two of its passes.
-func (in Input) replacesServingTask() bool {
+func replacesServingTask(in *Input) bool {
 	var lastStop time.Time
 	for _, t := range in.Tasks {
 		ran := t.Status.State == api.TaskStateRunning || condition.Of(t).Stop == condition.Ended
@@ -72,7 +72,7 @@ func (in Input) replacesServingTask() bool {
 }
 
 // lastServed returns about when the last task ceased to serve, or zero if the tasks do not tell.
-func (in Input) lastServed() time.Time {
+func lastServed(in *Input) time.Time {
 	var last, replaced time.Time
 	for _, t := range in.Tasks {
 		switch ordered := taskstate.Of(t).Stop.OrderedAt; {
@@ -97,24 +97,31 @@ func passed(t *api.Task) bool {
 }
 
 // outageProblem returns why a service is down although all that it waits for is within its deadline.
-func (in Input) outageProblem(slots []slot, tentative []trouble) *satl.Problem {
-	if len(tentative) > 0 {
-		return tentative[0].explain()
+func (x *exam) outageProblem(tentative []*trouble) *problem.Problem {
+	var p *problem.Problem
+	switch i := slices.IndexFunc(x.replicas, func(s slot) bool { return !s.completed }); {
+	case len(tentative) > 0:
+		p = tentative[0].explain()
+	case i < 0:
+		p = x.has(problem.NoTaskServes).Since(x.Served.Lost)
+	default:
+		p = notServingYet(x.Input, x.replicas[i].task)
 	}
-	p := &satl.Problem{
-		Kind: satl.Overdue, Cause: "no task serves yet", Evidence: []string{}, At: in.Served.Lost,
-		Advice: "See what its tasks wait for with " + command("health", in.name()) + ".",
-	}
-	i := slices.IndexFunc(slots, func(s slot) bool { return !s.completed })
-	if i < 0 {
+	if r := x.rollout(); !r.Active() || r.IsRollback() {
 		return p
 	}
-	t := slots[i].task
-	if in.stopping(t) != nil {
-		p.Cause += ": the old one is still stopping"
-	} else if t.Status.State == api.TaskStateStarting {
-		p.Cause += ": the new one is still starting"
+	if before := x.Service.PreviousSpec; before == nil || x.mayHaveUpgraded(differenceOf(before, &x.Service.Spec)) {
+		return p.Add(problem.EndTheWaitWithCare)
 	}
-	p.Evidence = []string{fault.Line("its task: " + NotServing(t, in.Nodes[t.NodeID], in.Now))}
+	return p.Add(problem.EndTheWait)
+}
+
+func notServingYet(in *Input, t *api.Task) *problem.Problem {
+	p := in.has(problem.NoTaskServes, problem.StateOfTask.With(given{Text: NotServing(t, in.Nodes[t.NodeID], in.Now)}))
+	if in.stopping(t) != nil {
+		p.Add(problem.OldOneStops)
+	} else if t.Status.State == api.TaskStateStarting {
+		p.Add(problem.NewOneStarts)
+	}
 	return in.about(t, p)
 }

@@ -55,10 +55,10 @@ func TestAdviceForSlowProbes(t *testing.T) {
 
 func TestOutOfMemoryNamesCommandProbe(t *testing.T) {
 	for hc, want := range map[*api.HealthConfig]bool{nil: false, {Test: []string{"CMD", "check"}}: true} {
-		p := newWorld().outOfMemory(&api.TaskSpec{
+		p := killedForMemory(&newWorld().Input, &api.TaskSpec{
 			Runtime:   &api.TaskSpec_Container{Container: &api.ContainerSpec{Healthcheck: hc}},
 			Resources: &api.ResourceRequirements{Limits: &api.Resources{MemoryBytes: 1 << 26}},
-		})
+		}, false).Words()
 		if strings.Contains(p.Advice, "probe") != want {
 			t.Errorf("healthcheck %v: %s", hc, p.Advice)
 		}

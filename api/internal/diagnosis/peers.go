@@ -10,17 +10,15 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/internal/model/dockerlabel"
-	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
 	"satld/swarmspec"
 )
 
 // hiddenFromPeers reports whether the service's tasks seem to have peers that cannot resolve them before they
 // pass. all has the services of the cluster.
-func (in Input) hiddenFromPeers(all iter.Seq[*api.Service]) bool {
+func hiddenFromPeers(in *Input, all iter.Seq[*api.Service]) bool {
 	spec := &in.Service.Spec
 	_, decided := spec.Annotations.Labels[healthcheck.LabelNotReady]
 	if decided || traits.LifetimeOf(spec).IsJob() || spec.Task.GetContainer() == nil {
@@ -78,14 +76,4 @@ func connectsTo(from, to *api.ServiceSpec) bool {
 		}
 	}
 	return false
-}
-
-// suggestNotReady adds advice for a probe that may fail because the task waits for its peers.
-func (in Input) suggestNotReady(p *satl.Problem) {
-	if !in.hidden || p.Kind == satl.ProbeCommand {
-		return
-	}
-	advice := "If it needs its peers to pass, they cannot meet: a service's name leads only to healthy tasks. Change that for each of their services" +
-		in.how(remedy.NotReady.On())
-	p.Advice = strings.TrimSpace(advice + " " + p.Advice)
 }

@@ -43,8 +43,8 @@ func TestSuggestsNotReadyToPeers(t *testing.T) {
 			w.second()
 		}
 		task := w.task(api.TaskStateStarting, 7, 6)
-		w.hidden = w.hiddenFromPeers(slices.Values([]*api.Service{w.Service, other}))
-		advice := w.probeFailure(task, refused()).Advice
+		w.hidden = hiddenFromPeers(&w.Input, slices.Values([]*api.Service{w.Service, other}))
+		advice := probeFailure(&w.Input, task, refused()).Words().Advice
 		if strings.Contains(advice, "--label-add satl.dns.not-ready=true web") != c.want {
 			t.Errorf("%s: %s", title, advice)
 		}

@@ -3,101 +3,195 @@
 package diagnosis
 
 import (
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/docker/go-units"
+	"github.com/containerd/platforms"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/constraint"
+	"github.com/moby/swarmkit/v2/manager/scheduler"
+	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"satld/api/satl"
+	"satld/api/internal/diagnosis/internal/problem"
 	"satld/cluster/objects"
-	"satld/internal/model/condition"
-	"satld/internal/model/depends"
 	"satld/internal/model/reason"
-	"satld/internal/model/remedy"
 	"satld/internal/model/taskstate"
-	"satld/internal/model/traits"
-	"satld/internal/util/fault"
 	"satld/orchestrator"
-	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 
-const awaitsData = "The task waits for its data, and starts by itself once that is available."
+// placing is what the rules for a task without a node look at.
+type placing struct {
+	*Input
+	spec   *api.TaskSpec
+	task   *api.Task // nil for a global service, which gets none
+	status given     // has the task's error
+}
 
-// placementProblem returns why a task has no node.
-func (in Input) placementProblem(t *api.Task) *satl.Problem {
-	status := fault.Line(orchestrator.ErrorOf(t))
-	if p := in.unmetPlacement(orchestrator.SpecOf(t)); p != nil {
-		p.Evidence = append(p.Evidence, status)
+// placement returns why a task has no node.
+func placement(in *Input, t *api.Task) *problem.Problem {
+	x := placing{in, orchestrator.SpecOf(t), t, given{Text: orchestrator.ErrorOf(t)}}
+	if p := firstOf(x, unmetConstraints, unmetPlatform); p != nil {
+		return p.Add(problem.Seen.With(x.status))
+	}
+	return firstOf(x, awaitsData, awaitsPeer, lacksRoom, otherRefusal)
+}
+
+// labelConstraint matches a constraint that a label of a node would meet.
+var labelConstraint = regexp.MustCompile(`^\s*node\.labels\.([^\s=!]+)\s*==\s*(.*?)\s*$`)
+
+// unmetConstraints applies to a spec whose constraints no available node meets.
+func unmetConstraints(x placing) *problem.Problem {
+	if x.spec.Placement == nil || len(x.spec.Placement.Constraints) == 0 {
+		return nil
+	}
+	texts := x.spec.Placement.Constraints
+	parsed, err := constraint.Parse(texts)
+	if err != nil { // the API admits none that is invalid
+		return nil
+	}
+	nodes := slices.SortedFunc(maps.Values(x.Nodes), func(a, b *api.Node) int { return strings.Compare(a.ID, b.ID) })
+	fitting := slices.DeleteFunc(slices.Clone(nodes), func(n *api.Node) bool { return !constraint.NodeMatches(parsed, n) })
+	if slices.ContainsFunc(fitting, available) {
+		return nil
+	}
+	if len(fitting) > 0 {
+		n := fitting[len(fitting)-1]
+		f := given{Node: objects.HostName(n), NodeArg: x.nodeArg(n.ID), Names: texts}
+		if n.Status.State == api.NodeStatus_DOWN {
+			return x.has(problem.ConstrainedToDown.With(f))
+		}
+		return x.has(problem.ConstrainedToDrained.With(f))
+	}
+	for i, text := range texts {
+		if slices.ContainsFunc(nodes, func(n *api.Node) bool { return constraint.NodeMatches(parsed[i:i+1], n) }) {
+			continue
+		}
+		p := x.has(problem.ConstraintUnmet.With(given{Text: text}))
+		if m, n := labelConstraint.FindStringSubmatch(text), slices.IndexFunc(nodes, available); m != nil && n >= 0 {
+			p.Instead(problem.LabelNode.With(given{Text: m[1] + "=" + m[2], NodeArg: x.nodeArg(nodes[n].ID)}))
+		}
 		return p
 	}
-	p := &satl.Problem{Kind: satl.Placement, Cause: status, Advice: "See which nodes are ready and active with `satl node ls`."}
-	refusals, data := taskstate.Of(t).Placement.Refusals, taskstate.Of(t).Volume
-	switch holder := in.Nodes[data.NodeID]; {
-	case t.Status.State == api.TaskStateNew && data.Name != "":
-		p.Advice = awaitsData
-	case holder != nil && whyUnavailable(holder) != "":
-		p.Cause = fault.Line(fmt.Sprintf("%s is on node %s, which %s", orchestrator.DataName(data.Name), objects.HostName(holder), whyUnavailable(holder)))
-		p.Advice = awaitsData
-	case in.awaitedPeer != "":
-		p.Cause = in.awaitedPeer
-		p.Advice = "It starts by itself when that node is back, or the other service has moved. A placement constraint lets it run apart."
-	case refusals.Has(taskstate.NoResources):
-		p.Cause, p.Evidence = "no node has room for what it reserves", []string{status}
-		if r := t.Spec.Resources; r != nil && r.Reservations != nil {
-			p.Evidence = append(p.Evidence, in.reserved(r.Reservations)...)
+	return x.has(problem.ConstraintsConflict.With(given{Names: texts}))
+}
+
+// unmetPlatform applies to a spec whose image runs on none of the available nodes that meet its constraints.
+func unmetPlatform(x placing) *problem.Problem {
+	task := &api.Task{Spec: *x.spec}
+	scheduled := orchestrator.PlaceImage(task, true)
+	var others []*api.Platform // of the nodes that only the image excludes
+	var unavailable string     // a node that could run it
+	for _, id := range slices.Sorted(maps.Keys(x.Nodes)) {
+		n := x.Nodes[id]
+		described := n.Description != nil && n.Description.Platform != nil
+		if !described || !passesFilter(new(scheduler.ConstraintFilter), task, n) {
+			continue
 		}
-		p.Advice = fmt.Sprintf("Reserve less (%s, %s), or add a node.", in.words().Name(remedy.ReservedMemory), in.words().Name(remedy.ReservedCPU))
-	case refusals.Has(taskstate.PortInUse):
-		p.Advice = "A node can run only one task with a port in host mode. Use fewer replicas, or publish the port in ingress mode."
-	case refusals.Has(taskstate.NodeLimitReached):
-		p.Advice = "Use fewer replicas, add a node, or allow more on each" + in.how(remedy.ReplicasPerNode.To(fmt.Sprint(in.replicasPerNode())))
-	case reason.NoAddressLeft.In(t.Status.Err):
-		p.Advice = "Use fewer replicas, or replace the network by one with a larger subnet."
+		runs := passesFilter(new(scheduler.PlatformFilter), scheduled, n)
+		switch {
+		case runs && available(n):
+			return nil
+		case runs:
+			unavailable = objects.HostName(n)
+		case available(n):
+			others = append(others, n.Description.Platform)
+		}
+	}
+	if len(others) == 0 {
+		return nil
+	}
+	needed := platformNames(orchestrator.PlaceImage(task, false).Spec.Placement.Platforms)
+	p := x.has(problem.OtherPlatform.With(given{Image: imageName(objects.ImageOf(*x.spec)), Text: strings.Join(needed, " or "), Names: platformNames(others)}))
+	if unavailable != "" {
+		p.Instead(problem.PlatformUnavailable.With(given{Node: unavailable}))
 	}
 	return p
 }
 
-// reserved compares each reservation with the most that a node has in all.
-func (in Input) reserved(r *api.Resources) (evidence []string) {
-	var most api.Resources
-	for _, n := range in.Nodes {
+func passesFilter(f scheduler.Filter, t *api.Task, n *api.Node) bool {
+	return !f.SetTask(t) || f.Check(&scheduler.NodeInfo{Node: n})
+}
+
+// platformNames names platforms as registries do, such as linux/amd64.
+func platformNames(all []*api.Platform) (names []string) {
+	for _, p := range all {
+		if p.OS != "unknown" { // attestations have that
+			names = append(names, platforms.Format(platforms.Normalize(ocispec.Platform{OS: p.OS, Architecture: p.Architecture})))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func noActiveNode(x placing) *problem.Problem {
+	if slices.ContainsFunc(slices.Collect(maps.Values(x.Nodes)), available) {
+		return nil
+	}
+	return x.has(problem.NoActiveNode)
+}
+
+func awaitsData(x placing) *problem.Problem {
+	data := taskstate.Of(x.task).Volume
+	switch holder := x.Nodes[data.NodeID]; {
+	case x.task.Status.State == api.TaskStateNew && data.Name != "":
+		return x.has(problem.AwaitsData.With(x.status))
+	case holder != nil && whyUnavailable(holder) != "":
+		return x.has(problem.DataElsewhere.With(given{Source: orchestrator.DataName(data.Name), Node: objects.HostName(holder), Text: whyUnavailable(holder)}))
+	}
+	return nil
+}
+
+func awaitsPeer(x placing) *problem.Problem {
+	if x.awaitedPeer == nil {
+		return nil
+	}
+	return x.awaitedPeer.Clone()
+}
+
+// lacksRoom compares each reservation with the most that a node has in all.
+func lacksRoom(x placing) *problem.Problem {
+	if !taskstate.Of(x.task).Placement.Refusals.Has(taskstate.NoResources) {
+		return nil
+	}
+	var wanted, most api.Resources
+	if r := x.task.Spec.Resources; r != nil && r.Reservations != nil {
+		wanted = *r.Reservations
+	}
+	for _, n := range x.Nodes {
 		if d := n.Description; d != nil && d.Resources != nil && available(n) {
 			most.MemoryBytes, most.NanoCPUs = max(most.MemoryBytes, d.Resources.MemoryBytes), max(most.NanoCPUs, d.Resources.NanoCPUs)
 		}
 	}
-	if r.MemoryBytes > 0 {
-		evidence = append(evidence, fmt.Sprintf("it reserves %s of memory, and the largest node has %s",
-			units.BytesSize(float64(r.MemoryBytes)), units.BytesSize(float64(most.MemoryBytes))))
+	p := x.has(problem.NoRoom.With(x.status))
+	if wanted.MemoryBytes > 0 {
+		p.Add(problem.ReservesMemory.With(given{Bytes: wanted.MemoryBytes, Most: most.MemoryBytes}))
 	}
-	if r.NanoCPUs > 0 {
-		evidence = append(evidence, fmt.Sprintf("it reserves %g CPUs, and the largest node has %g", float64(r.NanoCPUs)/1e9, float64(most.NanoCPUs)/1e9))
+	if wanted.NanoCPUs > 0 {
+		p.Add(problem.ReservesCPUs.With(given{Bytes: wanted.NanoCPUs, Most: most.NanoCPUs}))
 	}
-	return evidence
+	return p
 }
 
-// awaitsOldRoom reports whether the new task of a rollout only waits for room that an old one is going to leave. The
-// rollout stops that one in time, unless the user has chosen start-first.
-func (in Input) awaitsOldRoom(s slot) bool {
-	t, spec := s.task, &in.Service.Spec
-	lacksRoom := t.Status.State <= api.TaskStatePending && taskstate.Of(t).Placement.Refusals.Has(taskstate.NoResources)
-	if !lacksRoom || in.Now.Sub(created(t)) >= task.PendingLimit {
-		return false
+// otherRefusal applies to any task.
+func otherRefusal(x placing) *problem.Problem {
+	switch refusals := taskstate.Of(x.task).Placement.Refusals; {
+	case refusals.Has(taskstate.PortInUse):
+		return x.has(problem.HostPortInUse.With(x.status))
+	case refusals.Has(taskstate.NodeLimitReached):
+		return x.has(problem.NodesFull.With(given{Text: x.status.Text, Count: replicasPerNode(x.Tasks)}))
+	case reason.NoAddressLeft.In(x.task.Status.Err):
+		return x.has(problem.NetworkFull.With(x.status))
 	}
-	hasOld := s.serving > 0 || in.stopping(t) != nil
-	return hasOld && traits.Describe(traits.FromStore(spec), traits.Seen{}).Order != traits.ChosenStartFirst
+	return x.has(problem.Unplaced.With(x.status))
 }
 
 // replicasPerNode returns how many replicas each node needs to take, if only those that have one can.
-func (in Input) replicasPerNode() uint64 {
-	used := map[string]bool{}
-	var wanted uint64
-	for _, t := range in.Tasks {
+func replicasPerNode(tasks []*api.Task) int {
+	used, wanted := map[string]bool{}, 0
+	for _, t := range tasks {
 		if t.DesiredState > api.TaskStateCompleted || t.Status.State > api.TaskStateRunning {
 			continue
 		}
@@ -105,7 +199,7 @@ func (in Input) replicasPerNode() uint64 {
 			used[t.NodeID] = true
 		}
 	}
-	nodes := uint64(max(len(used), 1))
+	nodes := max(len(used), 1)
 	return (wanted + nodes - 1) / nodes
 }
 
@@ -120,125 +214,4 @@ func whyUnavailable(n *api.Node) string {
 		return "is drained or paused"
 	}
 	return ""
-}
-
-// noNode returns the problem of a spec that no node may run, or nil.
-func (in Input) noNode(spec *api.TaskSpec) *satl.Problem {
-	if p := in.unmetPlacement(spec); p != nil || slices.ContainsFunc(slices.Collect(maps.Values(in.Nodes)), available) {
-		return p
-	}
-	return &satl.Problem{Kind: satl.Placement, Cause: "no node is ready and active", Evidence: []string{}, Advice: "See their states with `satl node ls`."}
-}
-
-// unmetPlacement returns the problem of a spec whose constraints or image exclude all available nodes, or nil.
-func (in Input) unmetPlacement(spec *api.TaskSpec) *satl.Problem {
-	if p := in.unmetConstraints(spec); p != nil {
-		return p
-	}
-	return in.unmetPlatform(spec)
-}
-
-// labelConstraint matches a constraint that a label of a node would meet.
-var labelConstraint = regexp.MustCompile(`^\s*node\.labels\.([^\s=!]+)\s*==\s*(.*?)\s*$`)
-
-// unmetConstraints returns the problem of a spec whose constraints no available node meets, or nil.
-func (in Input) unmetConstraints(spec *api.TaskSpec) *satl.Problem {
-	if spec.Placement == nil || len(spec.Placement.Constraints) == 0 {
-		return nil
-	}
-	texts := spec.Placement.Constraints
-	parsed, err := constraint.Parse(texts)
-	if err != nil { // the API admits none that is invalid
-		return nil
-	}
-	nodes := slices.SortedFunc(maps.Values(in.Nodes), func(a, b *api.Node) int { return strings.Compare(a.ID, b.ID) })
-	all := fault.Line(strings.Join(texts, ", "))
-	p := &satl.Problem{Kind: satl.Constraint, Evidence: []string{}}
-	for _, n := range nodes {
-		switch host := objects.HostName(n); {
-		case !constraint.NodeMatches(parsed, n):
-		case available(n):
-			return nil
-		case n.Status.State == api.NodeStatus_DOWN:
-			p.Cause, p.Advice = "node "+host+" is down", "Bring the node back, or change the constraint."
-		default:
-			p.Cause, p.Advice = "node "+host+" is drained or paused", "Run "+command("node", "update", "--availability", "active", in.nodeArg(n.ID))+"."
-		}
-	}
-	if p.Cause != "" {
-		p.Cause += ", and no available node meets the constraint " + all
-		return p
-	}
-	p.Cause = "no node meets all of the constraints " + all
-	p.Advice = "Correct the constraints, or give a node the labels that they ask for."
-	for i := range parsed {
-		if !slices.ContainsFunc(nodes, func(n *api.Node) bool { return constraint.NodeMatches(parsed[i:i+1], n) }) {
-			p.Cause = "no node meets the constraint " + fault.Line(texts[i])
-			if m, n := labelConstraint.FindStringSubmatch(texts[i]), slices.IndexFunc(nodes, available); m != nil && n >= 0 {
-				p.Advice = "Correct the constraint, or label a node, as in " + command("node", "update", "--label-add", m[1]+"="+m[2], in.nodeArg(nodes[n].ID)) + "."
-			}
-			break
-		}
-	}
-	return p
-}
-
-func (in Input) awaitsFailedJob(t *api.Task) bool {
-	return slices.ContainsFunc(taskstate.Of(t).Awaits, func(name string) bool { return in.jobFailure(name) != nil })
-}
-
-func (in Input) waiting(t *api.Task) *satl.Problem {
-	awaited := taskstate.Of(t).Awaits
-	for _, name := range awaited {
-		if p := in.jobFailure(name); p != nil {
-			p.Kind, p.Cause = satl.Waiting, "waits until complete: "+p.Cause
-			return p
-		}
-	}
-	if i := slices.IndexFunc(awaited, in.isStopped); i >= 0 {
-		name := fault.Line(awaited[i])
-		return &satl.Problem{
-			Kind: satl.Waiting, Cause: "waits until healthy: " + name + ", which is stopped",
-			Advice: "Scale " + name + " up, or deploy its file again.",
-		}
-	}
-	if !slices.ContainsFunc(awaited, func(name string) bool { return in.Jobs[name] == nil }) {
-		return &satl.Problem{
-			Kind: satl.Waiting, Cause: "waits until complete: " + fault.Line(strings.Join(awaited, ", ")),
-			Advice: "It starts once these jobs have completed (label " + depends.LabelAfter + "). See their logs.",
-		}
-	}
-	return &satl.Problem{
-		Kind: satl.Waiting, Cause: "waits until healthy: " + fault.Line(strings.Join(awaited, ", ")),
-		Advice: "It starts once a task of each of them serves (label " + depends.LabelAfter + "). See their status.",
-	}
-}
-
-func (in Input) nodeLost(t *api.Task) *satl.Problem {
-	return &satl.Problem{
-		Kind: satl.NodeLost, Cause: "node " + in.Host(t.NodeID) + " does not answer",
-		Advice: "Check the machine and its network. Its tasks are replaced on other nodes once it counts as down.",
-	}
-}
-
-// withdrawn returns the problem of a task that an operator has withdrawn or paused, or that stops with its machine.
-func (in Input) withdrawn(t *api.Task) *satl.Problem {
-	if n := in.Nodes[t.NodeID]; n != nil && swarmspec.ShutsDown(n) && condition.Of(t).Stop != condition.Live {
-		return &satl.Problem{
-			Kind: satl.Placement, Cause: "its task stops, because node " + in.Host(t.NodeID) + " is shutting down",
-			Advice: "It gets a new task when the node is back, or on another node that can run it.",
-		}
-	}
-	if Ready(t, in.Nodes[t.NodeID]) {
-		return &satl.Problem{Kind: satl.Withdrawn, Cause: fault.Line(t.Status.Err), Advice: "See `satl health " + t.ServiceAnnotations.Name + "`."}
-	}
-	ready := command("ready", t.ID)
-	if swarmspec.Ready(t.Annotations) {
-		ready = command("ready", "--node", in.nodeArg(t.NodeID))
-	}
-	cause := "withdrawn from traffic by an operator"
-	if swarmspec.OnLAN(t) {
-		cause = "an operator has set it unready, but " + stillOnLAN
-	}
-	return &satl.Problem{Kind: satl.Withdrawn, Cause: cause, Advice: "To return it, run " + ready + "."}
 }

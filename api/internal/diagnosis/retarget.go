@@ -10,6 +10,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/api/internal/diagnosis/internal/problem"
 	"satld/healthcheck"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/remedy"
@@ -22,7 +23,7 @@ var portLabels = []remedy.Setting{remedy.ProbePort, remedy.ProbeTCP, remedy.Read
 var portAliases = []string{healthcheck.LabelPrefix + "port", healthcheck.LabelPrefix + "https.port"}
 
 // useOpenPort returns the advice for a task that listens on other ports than the one which its spec names.
-func (in Input) useOpenPort(t *api.Task, closed uint16, open []uint16) string {
+func useOpenPort(t *api.Task, closed uint16, open []uint16) []problem.Statement {
 	ports := specPorts(t)
 	// A port that is published already serves something else, unless only a probe has the wrong one.
 	port := open[0]
@@ -55,15 +56,15 @@ func (in Input) useOpenPort(t *api.Task, closed uint16, open []uint16) string {
 	}) || len(changes)+len(byHand) == 0 {
 		byHand = append(byHand, "the port of its probe")
 	}
-	advice := fmt.Sprintf("Let the application listen on %d, or ", closed)
+	f := given{Port: closed, Target: port, Names: byHand}
 	if len(changes) == 0 {
-		return advice + fmt.Sprintf("change %s to %d.", strings.Join(byHand, " and "), port)
+		return []problem.Statement{problem.ChangeByHand.With(f)}
 	}
-	advice += fmt.Sprintf("use its port %d", port) + in.how(changes...)
+	steps := []problem.Statement{problem.UseOpenPort.With(given{Port: closed, Target: port, Changes: changes})}
 	if len(byHand) > 0 {
-		advice += fmt.Sprintf(" Also change %s to %d.", strings.Join(byHand, " and "), port)
+		steps = append(steps, problem.AlsoByHand.With(f))
 	}
-	return advice
+	return steps
 }
 
 // specPorts returns the ports of a task as they were asked for: one that the cluster has picked has no number.

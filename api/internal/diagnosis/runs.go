@@ -4,16 +4,16 @@ package diagnosis
 
 import (
 	"cmp"
-	"fmt"
+	"slices"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/api/satl"
+	"satld/api/internal/diagnosis/internal/problem"
+	"satld/internal/model/crontab"
+	"satld/internal/model/facts"
 	"satld/internal/model/jobrun"
-	"satld/internal/model/remedy"
 	"satld/internal/model/traits"
-	"satld/internal/util/fault"
 	"satld/orchestrator"
 	"satld/orchestrator/task"
 )
@@ -22,110 +22,96 @@ import (
 func interrupted(t *api.Task) bool { return jobrun.Interruption(t) != "" }
 
 // interruption returns the problem of such a task.
-func (in Input) interruption(t *api.Task) *satl.Problem {
-	p := &satl.Problem{
-		Kind: satl.NodeLost, Cause: fault.Line(jobrun.Interruption(t)),
-		Advice: fmt.Sprintf("See how far it got with `satl service logs %s`. To repeat it, run %s.", in.name(), in.words().Restart()),
+func interruption(in *Input, t *api.Task) *problem.Problem {
+	why := given{Text: jobrun.Interruption(t)}
+	if !jobrun.TimedOut(t) {
+		return in.has(problem.RunInterrupted.With(why))
 	}
-	if jobrun.TimedOut(t) {
-		p.Kind = satl.Overdue
-		if limit, err := time.ParseDuration(t.ServiceAnnotations.Labels[jobrun.LabelTimeout]); err == nil {
-			p.Advice += " If it needs more time, raise its limit" + in.how(remedy.JobTimeout.To(longer(limit)))
-		}
+	p := in.has(problem.RunTimedOut.With(why))
+	if limit, err := time.ParseDuration(t.ServiceAnnotations.Labels[jobrun.LabelTimeout]); err == nil {
+		p.Add(problem.RaiseTimeout.With(given{Limit: limit}))
 	}
 	return p
 }
 
+// followsSchedule reports whether the service is a cron job that the user has not stopped.
+func (in *Input) followsSchedule() bool {
+	return jobrun.Scheduled(&in.Service.Spec) && !facts.Stopped(&in.Service.Spec)
+}
+
 // failedRun returns the last failed task of a scheduled job that has completed no run since, or nil.
-func (in Input) failedRun() *api.Task {
+func (in *Input) failedRun() *api.Task {
 	if !jobrun.Scheduled(&in.Service.Spec) {
 		return nil
 	}
 	return jobrun.Unrecovered(in.Service, in.Tasks)
 }
 
-// failingJob returns the trouble of a job with a failedRun.
-func (in Input) failingJob() trouble {
+func failingJob(in *Input) *trouble {
 	t := in.failedRun()
 	if t == nil {
-		return trouble{}
-	}
-	return trouble{since: cmp.Or(task.FailingSince(t), failedAt(t)), explain: func() *satl.Problem {
-		p := in.failure(t)
-		p.Evidence = append(p.Evidence, "no run has completed since")
-		return p
-	}}
-}
-
-// missedRuns returns the trouble of a scheduled job whose run takes so long that a later one is lost.
-func (in Input) missedRuns() trouble {
-	since := jobrun.MissedSince(in.Service, in.Now)
-	longRunsAllowed := in.Service.Spec.Annotations.Labels[orchestrator.LabelOverdue] != ""
-	if since.IsZero() || longRunsAllowed {
-		return trouble{}
-	}
-	if len(in.Coming) > 0 { // its first run waits for the rest of a deploy
-		return trouble{}
-	}
-	if jobrun.Of(in.Service, in.Tasks).Over() { // the next one is about to begin, or there was no leader
-		return trouble{}
-	}
-	return troubleWith(&satl.Problem{
-		Kind: satl.Overdue, Cause: "scheduled runs are missed, because the last one has not ended", At: since,
-		Evidence: []string{"its schedule is " + fault.Line(in.Service.Spec.Annotations.Labels[jobrun.LabelSchedule])},
-		Advice: fmt.Sprintf("See what it waits for with `satl service logs %s`. The label %s stops such runs, and %s allows them more time.",
-			in.Service.Spec.Annotations.Name, jobrun.LabelTimeout, orchestrator.LabelOverdue),
-	})
-}
-
-// runningJob returns the trouble of a job's task that does not end.
-func (in Input) runningJob(t *api.Task) trouble {
-	name, limit := in.Service.Spec.Annotations.Name, orchestrator.RunWait(in.Service)
-	var p *satl.Problem
-	var since time.Time
-	switch {
-	case in.Silent[t.ID]:
-		p, since = in.nodeLost(t), cmp.Or(downSince(in.Nodes[t.NodeID]), in.Now)
-		p.Advice = "The run may be continuing there, so it is not repeated. If the machine is off, run " + in.words().Restart() + "."
-	case t.JobIteration != nil && in.Now.Sub(entered(t)) >= limit: // only jobs can raise it
-		since = entered(t).Add(limit)
-		p = &satl.Problem{
-			Kind: satl.Overdue, Cause: fmt.Sprintf("the job has not completed within %v", limit),
-			Advice: fmt.Sprintf("See what it waits for with `satl service logs %s`. If it needs this long, give it more time%s",
-				name, in.how(remedy.JobOverdue.To(longer(limit)))),
-		}
-	default:
-		return trouble{}
-	}
-	return trouble{since: since, explain: func() *satl.Problem { return in.about(t, p) }}
-}
-
-// earlierRun returns a task of an earlier run that a job's task waits for, or nil.
-func (in Input) earlierRun(t *api.Task) *api.Task {
-	if !traits.TaskLifetime(t).IsJob() {
 		return nil
 	}
-	for _, o := range in.Tasks {
-		if jobrun.Active(o) && !jobrun.Current(in.Service, o) {
-			return o
-		}
-		migrates := o.DesiredState == api.TaskStateRunning && o.Status.State <= api.TaskStateRunning
-		if migrates && in.outdated(o) {
-			return o
-		}
+	return &trouble{since: cmp.Or(task.FailingSince(t), failedAt(t)), explain: func() *problem.Problem { return failure(in, t).Add(problem.NoRunSince) }}
+}
+
+// impossibleSchedule applies to a cron job that will never be started.
+func impossibleSchedule(in *Input) *trouble {
+	if !in.followsSchedule() {
+		return nil
+	}
+	text := in.labels()[jobrun.LabelSchedule]
+	switch schedule, err := crontab.Parse(text); {
+	case err != nil: // another release or machine has admitted it
+		return troubleWith(in.has(problem.ScheduleInvalid.With(given{Source: text, Text: err.Error()})).Since(in.updatedAt()))
+	case crontab.Never(schedule):
+		return troubleWith(in.has(problem.ScheduleNever.With(given{Source: text})).Since(in.updatedAt()))
 	}
 	return nil
 }
 
-// behindEarlierRun returns the trouble of such a task. It is certain only if the earlier run is in trouble.
-func (in Input) behindEarlierRun(t, earlier *api.Task) trouble {
-	if stuck := in.runningJob(earlier); stuck.explain != nil {
+// missedRuns applies to a scheduled job whose run takes so long that a later one is lost.
+func missedRuns(in *Input) *trouble {
+	since := jobrun.MissedSince(in.Service, in.Now)
+	longRunsAllowed := in.labels()[orchestrator.LabelOverdue] != ""
+	if since.IsZero() || longRunsAllowed {
+		return nil
+	}
+	if len(in.Coming) > 0 { // its first run waits for the rest of a deploy
+		return nil
+	}
+	if jobrun.Of(in.Service, in.Tasks).Over() { // the next one is about to begin, or there was no leader
+		return nil
+	}
+	return troubleWith(in.has(problem.RunsMissed.With(given{Text: in.labels()[jobrun.LabelSchedule]})).Since(since))
+}
+
+// runningJob returns the trouble of a job's task that does not end.
+func runningJob(in *Input, t *api.Task) *trouble {
+	switch limit := orchestrator.RunWait(in.Service); {
+	case in.Silent[t.ID]:
+		p := in.has(problem.NodeSilent.With(given{Node: in.Host(t.NodeID)})).Instead(problem.RunMayContinue)
+		return &trouble{since: cmp.Or(downSince(in.Nodes[t.NodeID]), in.Now), explain: in.about(t, p).Clone}
+	case t.JobIteration != nil && in.Now.Sub(entered(t)) >= limit: // only jobs can raise it
+		return &trouble{since: entered(t).Add(limit), explain: in.about(t, in.has(problem.RunOverdue.With(given{Limit: limit}))).Clone}
+	}
+	return noTrouble
+}
+
+// behindEarlierRun applies to the task of a job that waits for an earlier run. Its trouble is certain only if that run has some.
+func behindEarlierRun(s slotFacts) *trouble {
+	if !traits.TaskLifetime(s.task).IsJob() {
+		return nil
+	}
+	i := slices.IndexFunc(s.Tasks, func(t *api.Task) bool {
+		migrates := t.DesiredState == api.TaskStateRunning && t.Status.State <= api.TaskStateRunning
+		return jobrun.Active(t) && !jobrun.Current(s.Service, t) || migrates && s.outdated(t)
+	})
+	if i < 0 {
+		return nil
+	}
+	if stuck := runningJob(s.Input, s.Tasks[i]); stuck != noTrouble {
 		return stuck
 	}
-	wait := troubleWith(in.about(t, &satl.Problem{
-		Kind: satl.Waiting, Cause: "waits until the previous run has ended",
-		Advice: "To stop that run, use " + in.words().Restart() + ".",
-	}))
-	wait.tentative = true
-	return wait
+	return s.sinceWith(task.Since(s.task), problem.AwaitsRun).tentativeIf(true)
 }

@@ -46,17 +46,17 @@ func (s server) open() (ports []uint16) {
 }
 
 // targetOf returns the port of the server that a published port leads to, or 0.
-func (s server) targetOf(published uint16) uint32 {
+func (s server) targetOf(published uint16) uint16 {
 	if e := s.service.Endpoint; e != nil {
 		if i := slices.IndexFunc(e.Ports, func(p *api.PortConfig) bool { return p.PublishedPort == uint32(published) }); i >= 0 {
-			return e.Ports[i].TargetPort
+			return uint16(e.Ports[i].TargetPort)
 		}
 	}
 	return 0
 }
 
-// missesServer reports whether a task of the service has failed to reach a server.
-func (in Input) missesServer() bool {
+// lacksServer reports whether a task of the service has failed to reach a server.
+func lacksServer(in *Input) bool {
 	return slices.ContainsFunc(in.Tasks, func(t *api.Task) bool { return missesServer(in.Evidence[t.ID]) }) ||
 		slices.ContainsFunc(in.Records, func(r Record) bool { return r.Gate != nil && missesServer(*r.Gate) })
 }
@@ -66,10 +66,10 @@ func (x Examiner) addServers(ctx context.Context, inputs []Input) {
 	byNode := make(map[string][]string)
 	for i := range inputs {
 		in := &inputs[i]
-		if in.Service.Spec.Annotations.Labels[dockerlabel.Stack] == "" || !in.missesServer() {
+		if in.Service.Spec.Annotations.Labels[dockerlabel.Stack] == "" || !lacksServer(in) {
 			continue
 		}
-		x.Cluster.Store().View(func(tx store.ReadTx) { in.servers = in.readServers(tx) })
+		x.Cluster.Store().View(func(tx store.ReadTx) { in.servers = readServers(in, tx) })
 		virtualIPs := x.VirtualIPs()
 		for j, s := range in.servers {
 			for _, vip := range virtualIPs(s.service) {
@@ -95,7 +95,7 @@ func (x Examiner) addServers(ctx context.Context, inputs []Input) {
 }
 
 // readServers returns the other services of the stack, by name.
-func (in Input) readServers(tx store.ReadTx) (found []server) {
+func readServers(in *Input, tx store.ReadTx) (found []server) {
 	stack := in.Service.Spec.Annotations.Labels[dockerlabel.Stack]
 	for other := range storepeek.EachService(tx) {
 		labels := other.Spec.Annotations.Labels

@@ -10,6 +10,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/api/internal/diagnosis/internal/problem"
 	"satld/cluster/objects"
 	"satld/internal/model/condition"
 	"satld/internal/model/jobrun"
@@ -34,7 +35,7 @@ type slot struct {
 }
 
 // slotsOf returns the slots that have or should have one of the tasks, in order. It changes the slice.
-func (in Input) slotsOf(tasks []*api.Task) (all []slot) {
+func (in *Input) slotsOf(tasks []*api.Task) (all []slot) {
 	tasks = slices.DeleteFunc(tasks, func(t *api.Task) bool {
 		abandoned := in.Service.JobStatus != nil && jobrun.Abandoned(in.Service) && !jobrun.Active(t)
 		return t.DesiredState == api.TaskStateRemove || !jobrun.Current(in.Service, t) || abandoned
@@ -56,7 +57,7 @@ func (in Input) slotsOf(tasks []*api.Task) (all []slot) {
 }
 
 // slotKey returns what the tasks of a slot share. The slots of a replicated job begin at 0.
-func (in Input) slotKey(slot uint64, nodeID string) string {
+func (in *Input) slotKey(slot uint64, nodeID string) string {
 	if slot == 0 && in.Service.Spec.GetReplicatedJob() == nil {
 		return nodeID
 	}
@@ -64,7 +65,7 @@ func (in Input) slotKey(slot uint64, nodeID string) string {
 }
 
 // representative returns the index of the task that says most about a slot, or -1 if the slot needs none. The newest tasks come first.
-func (in Input) representative(tasks []*api.Task) int {
+func (in *Input) representative(tasks []*api.Task) int {
 	i := slices.IndexFunc(tasks, func(t *api.Task) bool { return t.DesiredState <= api.TaskStateCompleted && !liveness.Absent(t) })
 	if i < 0 {
 		if i = 0; !in.givenUp(tasks[0]) {
@@ -99,7 +100,7 @@ func (in Input) representative(tasks []*api.Task) int {
 }
 
 // slotOf returns the slot of tasks, which are the newest first. ok is false if it needs no task.
-func (in Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
+func (in *Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 	i := in.representative(tasks)
 	if i < 0 {
 		return slot{}, false
@@ -165,7 +166,7 @@ func (s slot) doomed(now time.Time) bool {
 }
 
 // givenUp reports whether the last task of a slot gets no successor, although the slot is still wanted.
-func (in Input) givenUp(t *api.Task) bool {
+func (in *Input) givenUp(t *api.Task) bool {
 	if n := in.Nodes[t.NodeID]; t.Slot == 0 && t.JobIteration == nil && !available(n) {
 		return false
 	}
@@ -215,7 +216,7 @@ func failedAt(t *api.Task) time.Time {
 }
 
 // lastFailed returns the task that failed last, or nil.
-func (in Input) lastFailed() (last *api.Task) {
+func (in *Input) lastFailed() (last *api.Task) {
 	for _, t := range in.Tasks {
 		if (failed(t) || overdue(t) != "") && (last == nil || failedAt(t).After(failedAt(last))) {
 			last = t
@@ -224,11 +225,11 @@ func (in Input) lastFailed() (last *api.Task) {
 	return last
 }
 
-func (in Input) outdated(t *api.Task) bool {
+func (in *Input) outdated(t *api.Task) bool {
 	return orchestrator.IsOutdated(t, in.Service, in.Nodes[t.NodeID])
 }
 
-func (in Input) serves(t *api.Task) bool {
+func (in *Input) serves(t *api.Task) bool {
 	return t.Status.State == api.TaskStateRunning && !in.Silent[t.ID] && NotServing(t, in.Nodes[t.NodeID], in.Now) == "" && !refuses(t)
 }
 
@@ -261,7 +262,7 @@ func NotServing(t *api.Task, node *api.Node, now time.Time) string {
 	case t.DesiredState > api.TaskStateRunning && t.DesiredState != api.TaskStateCompleted:
 		return "stopping"
 	case !Ready(t, node) && swarmspec.OnLAN(t):
-		return "not ready (set so by an operator); " + stillOnLAN
+		return "not ready (set so by an operator); " + problem.StillOnLAN
 	case !Ready(t, node):
 		return "not ready (withdrawn by an operator)"
 	case !condition.Serving(t):
@@ -285,4 +286,29 @@ func downSince(n *api.Node) time.Time {
 		return time.Time{}
 	}
 	return swarmspec.Time(n.Meta.UpdatedAt)
+}
+
+// stopping returns a task in the slot of t that was told to stop and still runs, or nil.
+func (in *Input) stopping(t *api.Task) *api.Task {
+	for _, o := range in.Tasks {
+		runs := o.Status.State >= api.TaskStateAssigned && o.Status.State <= api.TaskStateRunning && downSince(in.Nodes[o.NodeID]).IsZero()
+		if runs && o.DesiredState > api.TaskStateCompleted && o.Slot == t.Slot && (t.Slot != 0 || o.NodeID == t.NodeID) {
+			return o
+		}
+	}
+	return nil
+}
+
+// entered returns when a task reached its status. Unlike task.Since, it stays when a new leader hears that again.
+func entered(t *api.Task) time.Time {
+	at := task.Since(t)
+	if own := swarmspec.Time(t.Status.Timestamp); own.After(created(t)) && own.Before(at) {
+		return own
+	}
+	return at
+}
+
+// changed returns when the leader or the node of a task last changed it.
+func changed(t *api.Task) time.Time {
+	return loop.Later(swarmspec.Time(t.Meta.UpdatedAt), task.Since(t))
 }

@@ -27,14 +27,14 @@ var stepOrder = []satl.StepKind{
 	satl.StepStart, satl.StepStop, satl.StepRoom, satl.StepNode, satl.StepTurn,
 }
 
-// step returns satl.Diagnosis.Step.
-func (in Input) step(canaries *satl.Canaries) *satl.Step {
+// stepOf returns satl.Diagnosis.Step.
+func stepOf(in *Input, canaries *satl.Canaries) *satl.Step {
 	if !in.Selected {
 		return nil
 	}
 	var steps []satl.Step
 	for _, t := range in.Tasks {
-		if s := in.stepOf(t, canaries); s.Kind != "" {
+		if s := stepOfTask(in, t, canaries); s.Kind != "" {
 			s.Task = in.taskName(t.Slot, in.Host(t.NodeID))
 			steps = append(steps, s)
 		}
@@ -54,8 +54,8 @@ func (in Input) step(canaries *satl.Canaries) *satl.Step {
 	return &first
 }
 
-// stepOf returns the step of a task, which is zero if nothing waits for the task.
-func (in Input) stepOf(t *api.Task, canaries *satl.Canaries) satl.Step {
+// stepOfTask returns the step of a task, which is zero if nothing waits for the task.
+func stepOfTask(in *Input, t *api.Task, canaries *satl.Canaries) satl.Step {
 	state, own := t.Status.State, taskstate.Of(t)
 	heldBack := prepared(t) && in.Now.Sub(entered(t)) >= time.Second // most tasks pass through this state
 	switch {
@@ -66,7 +66,7 @@ func (in Input) stepOf(t *api.Task, canaries *satl.Canaries) satl.Step {
 	case t.DesiredState > api.TaskStateCompleted, !jobrun.Current(in.Service, t):
 		return satl.Step{}
 	case state == api.TaskStateRunning:
-		return in.stepOfRunning(t, canaries)
+		return stepOfRunning(in, t, canaries)
 	case state == api.TaskStateStarting && in.probed():
 		return satl.Step{Kind: satl.StepProbe, Since: entered(t)}
 	case t.DesiredState < api.TaskStateRunning && own.Restart.DueAt.After(in.Now):
@@ -87,7 +87,7 @@ func (in Input) stepOf(t *api.Task, canaries *satl.Canaries) satl.Step {
 	return satl.Step{Kind: satl.StepStart, Since: loop.Later(created(t), task.StartedAt(t))}
 }
 
-func (in Input) stepOfRunning(t *api.Task, canaries *satl.Canaries) satl.Step {
+func stepOfRunning(in *Input, t *api.Task, canaries *satl.Canaries) satl.Step {
 	watch, watched := in.watches[t.ID]
 	switch c := condition.Of(t); {
 	case traits.TaskLifetime(t).IsJob():

@@ -3,27 +3,15 @@
 package diagnosis
 
 import (
-	"fmt"
-
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/internal/model/condition"
 	"satld/internal/model/facts"
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
 )
-
-// stoppedContainer returns the problem of a task whose container a client has stopped.
-func (in Input) stoppedContainer(t *api.Task) *satl.Problem {
-	slot := in.name() + "." + objects.SlotKey(t)
-	return &satl.Problem{
-		Kind: satl.Withdrawn, Cause: "its container was stopped through the API, for example by a backup tool",
-		Advice: fmt.Sprintf("It stays stopped until you run %s on node %s, or `satl compose up` in the project's directory.", command("start", slot), in.Host(t.NodeID)),
-	}
-}
 
 // viewOf returns a service with its tasks as they count for its status. A stopped service has none. After its start, the
 // tasks that it has kept count as new ones, although they have never left the state RUNNING.

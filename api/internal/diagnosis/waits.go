@@ -3,24 +3,20 @@
 package diagnosis
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/api/internal/diagnosis/internal/problem"
 	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/healthcheck"
 	"satld/internal/host/platform"
 	"satld/internal/model/condition"
-	"satld/internal/model/facts"
-	"satld/internal/model/jobrun"
 	"satld/internal/model/reason"
+	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
-	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/orchestrator"
 	"satld/orchestrator/task"
@@ -28,7 +24,6 @@ import (
 )
 
 // Each wait has a deadline, after which it is a problem. Only held canaries wait without one.
-
 const (
 	// stepLimit bounds a step that satld takes at once.
 	stepLimit = task.PendingLimit
@@ -36,119 +31,83 @@ const (
 	pullNotice = 5 * time.Second
 	// pullPatience is how long attempts to pull may fail before that is no passing trouble.
 	pullPatience = 30 * time.Second
-
-	askTheLog = "This step normally takes a moment. See the log of satld on "
 )
 
-// waitOf returns the trouble of a slot whose task has not failed, but waits for something.
-func (in Input) waitOf(s slot) trouble {
-	t := s.task
-	switch state := t.Status.State; {
-	case state == api.TaskStatePreparing:
-		return in.preparing(t)
-	case state == api.TaskStateStarting:
-		return in.starting(t)
-	case state == api.TaskStateRunning && traits.TaskLifetime(t).IsJob():
-		return in.runningJob(t)
-	case state == api.TaskStateRunning && condition.Of(t).FileLimit > 0:
-		return troubleWith(in.about(t, in.outOfFiles(t)))
-	case state == api.TaskStateRunning && condition.Of(t).App.FileProblem != "":
-		return troubleWith(in.about(t, unhealthyApp(t)))
-	case state == api.TaskStateRunning && condition.Of(t).Overload != condition.NoOverload:
-		return trouble{explain: func() *satl.Problem { return in.about(t, in.overloaded(t)) }, since: entered(t)}
-	case state == api.TaskStateRunning:
-		return in.running(t)
-	case t.DesiredState == api.TaskStateReady && state == api.TaskStateReady && s.serving > 0 && !traits.TaskLifetime(t).IsJob():
-		return trouble{} // it waits for its turn, which is the rollout's matter
+// preparingTask applies to a task that gets its image, networks and volumes.
+func preparingTask(s slotFacts) *trouble {
+	t, c := s.task, s.c
+	if !s.is(api.TaskStatePreparing) {
+		return nil
 	}
-	if earlier := in.earlierRun(t); earlier != nil {
-		return in.behindEarlierRun(t, earlier)
-	}
-	return in.stuck(s)
-}
-
-// preparing returns the trouble of a task that gets its image, networks and volumes.
-func (in Input) preparing(t *api.Task) trouble {
-	c, begun := condition.Of(t), entered(t)
 	if c.PullError != "" {
-		return trouble{since: created(t), tentative: in.Now.Sub(created(t)) < pullPatience, explain: func() *satl.Problem {
-			return in.about(t, retriedPull(&t.Spec, c.PullError))
-		}}
+		return s.since(created(t), retriedPull).tentativeIf(s.Now.Sub(created(t)) < pullPatience)
 	}
+	begun := entered(t)
 	if c.Cause == condition.GettingImage { // its node renews the status
 		if begun = begun.Add(-c.Waited); c.Waited == 0 || begun.Before(created(t)) {
 			begun = created(t)
 		}
 	}
-	waited := in.Now.Sub(begun)
+	waited := s.Now.Sub(begun)
 	if waited < pullNotice {
-		return trouble{}
+		return noTrouble
 	}
-	return trouble{since: created(t), tentative: waited < task.PrepareLimit, explain: func() *satl.Problem {
-		image, _, _ := strings.Cut(objects.ImageOf(t.Spec), "@")
-		p := &satl.Problem{
-			Kind: satl.Pulling, Cause: "still being prepared, which includes getting image " + image,
-			Evidence: []string{fmt.Sprintf("it has waited for %v", waited.Round(time.Second))},
-			Advice:   fmt.Sprintf("If the image is large, wait. Otherwise check the way from node %s to its registry.", in.Host(t.NodeID)),
-		}
+	return s.since(created(t), func(in *Input, t *api.Task) *problem.Problem {
+		f := given{Image: imageName(objects.ImageOf(t.Spec)), Time: waited.Round(time.Second), Node: in.Host(t.NodeID)}
+		p := in.has(problem.Preparing.With(f))
 		if fromCluster(&t.Spec) {
-			p.Advice = fmt.Sprintf("The image is copied from the node that has it. If it is large, wait. Otherwise check the way from node %s to the other nodes.", in.Host(t.NodeID))
+			p.Instead(problem.CopyingImage.With(f))
 		}
 		if c.Cause == condition.GettingImage {
-			p.Cause = "still getting image " + image
+			p.Add(problem.GettingImage.With(f))
 		}
-		return in.about(t, p)
-	}}
+		return p
+	}).tentativeIf(waited < task.PrepareLimit)
 }
 
-// starting returns the trouble of a task that has not passed its probes yet.
-func (in Input) starting(t *api.Task) trouble {
-	waited, failing := in.Now.Sub(entered(t)), in.Evidence[t.ID].Failing()
+// startingTask applies to a task that has not passed its probes yet.
+func startingTask(s slotFacts) *trouble {
+	t := s.task
+	if !s.is(api.TaskStateStarting) {
+		return nil
+	}
+	waited, limit := s.Now.Sub(entered(t)), given{Limit: orchestrator.StartWait(t).Round(time.Second)}
 	late := waited >= task.StartLimit && waited >= orchestrator.StartWait(t)
-	if filter := swarmspec.EngineLabel(in.Nodes[t.NodeID], platform.FilterLabel); late && !failing && !reason.FilterWorks(filter) {
-		return trouble{since: created(t), explain: func() *satl.Problem {
-			cause := fault.Line(fmt.Sprintf("it gets no traffic on node %s: %s", in.Host(t.NodeID), filter))
-			return in.about(t, &satl.Problem{Kind: satl.Overdue, Cause: cause, Advice: "Repair the packet filter of that node."})
-		}}
+	switch filter := swarmspec.EngineLabel(s.Nodes[t.NodeID], platform.FilterLabel); {
+	case s.Evidence[t.ID].Failing():
+	case !late:
+		return noTrouble
+	case !reason.FilterWorks(filter):
+		return s.sinceWith(created(t), problem.FilterBroken.With(given{Node: s.Host(t.NodeID), Text: filter}))
+	default:
+		return s.sinceWith(created(t), append(seen(t.Status.Err), problem.StillStarting.With(limit))...)
 	}
-	if !failing && !late {
-		return trouble{}
-	}
-	p := &satl.Problem{Kind: satl.Overdue, Advice: fmt.Sprintf("See what its probes get with `satl health %s`.", in.Service.Spec.Annotations.Name)}
-	if failing {
-		p = in.probeProblem(t)
-	} else if t.Status.Err != "" {
-		p.Evidence = []string{fault.Line(t.Status.Err)}
-	}
-	certain := late || p.Kind == satl.ProbeCommand || in.onlySpared(t, waited)
+
+	p := probeProblem(s.Input, t)
+	certain := late || p.Kind() == satl.ProbeCommand || s.onlySpared(waited)
 	switch allowed := declaredStart(t); {
 	case late:
-		limit := fmt.Sprintf("still starting after its limit of %v", orchestrator.StartWait(t).Round(time.Second))
-		if failing {
-			p.Evidence = append(p.Evidence, limit)
-		}
-		p.Cause = cmp.Or(p.Cause, limit)
-	case p.Kind == satl.ProbePort && waited < allowed:
-		p.Advice = fmt.Sprintf("Its start may take %v, and it may open the port later. If not: %s", allowed, p.Advice)
-	case p.Kind == satl.ProbePort:
+		p.Add(problem.PastStartLimit.With(limit))
+	case p.Kind() == satl.ProbePort && waited < allowed:
+		p.Lead(problem.MayOpenLater.With(given{Limit: allowed}))
+	case p.Kind() == satl.ProbePort:
 		certain = true
 	}
-	return trouble{since: created(t), tentative: !certain, explain: func() *satl.Problem { return in.about(t, p) }}
+	return s.since(created(t), func(*Input, *api.Task) *problem.Problem { return p.Clone() }).tentativeIf(!certain)
 }
 
 // onlySpared reports whether a starting task has used up its own time, although the services that it requires
 // serve. Its node keeps it for minutes, in case one of them hangs.
-func (in Input) onlySpared(t *api.Task, waited time.Duration) bool {
-	if len(swarmspec.RequiredBy(t)) == 0 || condition.Of(t).Excused() {
+func (s slotFacts) onlySpared(waited time.Duration) bool {
+	if len(swarmspec.RequiredBy(s.task)) == 0 || s.c.Excused() {
 		return false
 	}
-	e := in.Evidence[t.ID]
-	s := settingsFor(t, e)
-	switch {
+	e := s.Evidence[s.task.ID]
+	switch probe := settingsFor(s.task, e); {
 	case e.Readiness:
 		return false
-	case s.StartLimit > 0, s.Profile == healthcheck.Gate:
-		return waited >= healthcheck.WorstStart(s)
+	case probe.StartLimit > 0, probe.Profile == healthcheck.Gate:
+		return waited >= healthcheck.WorstStart(probe)
 	}
 	return e.Unhealthy
 }
@@ -163,124 +122,54 @@ func declaredStart(t *api.Task) time.Duration {
 	return max(s.StartPeriod, s.StartLimit, ready, healthcheck.ReportedStart(t))
 }
 
-// stuck returns the trouble of a slot that does not get past a step which needs no time, or past the stop of a task.
-func (in Input) stuck(s slot) trouble {
-	t, begun := s.task, loop.Later(s.changed, task.StartedAt(s.task))
-	if in.Now.Sub(begun) < stepLimit {
-		return trouble{}
+// heldBack applies to a task that waits for its turn, which is the rollout's matter.
+func heldBack(s slotFacts) *trouble {
+	if !prepared(s.task) || s.serving == 0 || traits.TaskLifetime(s.task).IsJob() {
+		return nil
 	}
-	p := &satl.Problem{Kind: satl.Overdue, Advice: askTheLog + "the leader."}
-	switch old := in.stopping(t); {
-	case old != nil && in.Now.Sub(begun) < orchestrator.StopWait(old):
-		return trouble{}
+	return noTrouble
+}
+
+// stuckSlot applies to any slot. Its trouble is a step that needs no time, or the stop of a task.
+func stuckSlot(s slotFacts) *trouble {
+	t, begun := s.task, loop.Later(s.changed, task.StartedAt(s.task))
+	if s.Now.Sub(begun) < stepLimit {
+		return noTrouble
+	}
+	p := s.has(seen(t.Status.Err)...)
+	switch old := s.stopping(t); {
+	case old != nil && s.Now.Sub(begun) < orchestrator.StopWait(old):
+		return noTrouble
 	case old != nil:
-		p.Cause = fmt.Sprintf("waits for task %s on node %s to stop", old.ID, in.Host(old.NodeID))
-		p.Advice = askTheLog + "that node."
+		p.Add(problem.StopHangs.With(given{TaskID: old.ID, Node: s.Host(old.NodeID)}))
 		if c := old.Status.GetContainer(); c != nil && c.ContainerID != "" {
-			p.Advice = "See with " + command("top", c.ContainerID[:min(len(c.ContainerID), 12)]) + " on that node why its process does not end."
+			p.Instead(problem.SeeProcesses.With(given{Text: c.ContainerID[:min(len(c.ContainerID), 12)]}))
 		}
 	case t.Status.State > api.TaskStateRunning:
-		p.Cause = "its task has ended, and gets no successor"
+		p.Add(problem.NoSuccessor)
 	case t.Status.State < api.TaskStateAssigned:
-		p.Cause = "its task gets no node"
-	case t.DesiredState == api.TaskStateReady && t.Status.State == api.TaskStateReady:
-		p.Cause = "its task is prepared, but is not started"
+		p.Add(problem.NotAssigned)
+	case prepared(t):
+		p.Add(problem.NotReleased)
 	default:
-		p.Cause, p.Advice = "node "+in.Host(t.NodeID)+" does not start its task", askTheLog+"that node."
+		p.Add(problem.NotStarted.With(given{Node: s.Host(t.NodeID)}))
 	}
-	if t.Status.Err != "" {
-		p.Evidence = []string{fault.Line(t.Status.Err)}
-	}
-	return trouble{since: begun, explain: func() *satl.Problem { return in.about(t, p) }}
+	return &trouble{since: begun, explain: s.about(t, p).Clone}
 }
 
-// stopping returns a task in the slot of t that was told to stop and still runs, or nil.
-func (in Input) stopping(t *api.Task) *api.Task {
-	for _, o := range in.Tasks {
-		runs := o.Status.State >= api.TaskStateAssigned && o.Status.State <= api.TaskStateRunning && downSince(in.Nodes[o.NodeID]).IsZero()
-		if runs && o.DesiredState > api.TaskStateCompleted && o.Slot == t.Slot && (t.Slot != 0 || o.NodeID == t.NodeID) {
-			return o
+// waiting returns the problem of a task that is held back for other services.
+func waiting(in *Input, t *api.Task) *problem.Problem {
+	awaited := taskstate.Of(t).Awaits
+	for _, name := range awaited {
+		if p := jobFailure(in, name); p != nil {
+			return p.Add(problem.AwaitsFailedJob)
 		}
 	}
-	return nil
-}
-
-// lacksTasks reports whether the service has fewer slots than it should. completed is how many of them are.
-func (in Input) lacksTasks(slots []slot, completed uint64) bool {
-	if in.Service.JobStatus != nil && jobrun.Closed(in.Service) {
-		return false
+	if i := slices.IndexFunc(awaited, in.isStopped); i >= 0 {
+		return in.has(problem.AwaitsStopped.With(given{Service: awaited[i]}))
 	}
-	switch mode := in.Service.Spec.Mode.(type) {
-	case *api.ServiceSpec_Replicated:
-		return uint64(len(slots)) < mode.Replicated.Replicas
-	case *api.ServiceSpec_ReplicatedJob:
-		return uint64(len(slots)) == completed && completed < mode.ReplicatedJob.TotalCompletions
-	case *api.ServiceSpec_Global:
-		if facts.Stopped(&in.Service.Spec) {
-			return false
-		}
+	if !slices.ContainsFunc(awaited, func(name string) bool { return in.Jobs[name] == nil }) {
+		return in.has(problem.AwaitsJobs.With(given{Names: awaited}))
 	}
-	return len(slots) == 0
-}
-
-// missingTasks returns the trouble of a service that lacks tasks.
-func (in Input) missingTasks() trouble {
-	begun := swarmspec.Time(in.Service.Meta.UpdatedAt)
-	for _, t := range in.Tasks {
-		begun = loop.Later(begun, changed(t))
-	}
-	p := &satl.Problem{Kind: satl.Overdue, Cause: "some of its tasks are not created", Evidence: []string{}, Advice: askTheLog + "the leader.", At: begun}
-	if spec := &in.Service.Spec; spec.GetGlobal() != nil || spec.GetGlobalJob() != nil { // it gets no task for a node that does not match
-		if unplaced := in.noNode(&spec.Task); unplaced != nil {
-			unplaced.At = begun
-			return troubleWith(unplaced)
-		}
-	}
-	if in.Now.Sub(begun) < stepLimit {
-		return trouble{}
-	}
-	if in.Service.JobStatus != nil {
-		p.Cause = "the job has not completed, and has no task"
-		p.Advice = "Repeat it with " + in.words().Restart() + "."
-	}
-	return troubleWith(p)
-}
-
-// stalledRollout returns the trouble of a rollout that has neither created nor stopped a task for longer than
-// one slot may take.
-func (in Input) stalledRollout(d satl.Diagnosis) trouble {
-	begun := loop.Later(d.Rollout.Started, swarmspec.Time(in.Service.Meta.UpdatedAt))
-	for _, t := range in.Tasks {
-		if begun = loop.Later(begun, created(t)); t.DesiredState > api.TaskStateRunning {
-			begun = loop.Later(begun, changed(t))
-		}
-	}
-	left := task.PrepareLimit + orchestrator.WatchWait(in.Service) - in.Now.Sub(begun)
-	if left > 0 || slices.ContainsFunc(in.Tasks, func(t *api.Task) bool {
-		return t.Status.State <= api.TaskStateRunning && left+orchestrator.StartWait(t)+orchestrator.StopWait(t) > 0
-	}) {
-		return trouble{}
-	}
-	p := &satl.Problem{
-		Kind: satl.Overdue, Cause: "the rollout makes no progress", Evidence: []string{d.Rollout.Message}, At: begun,
-		Advice: fmt.Sprintf("See what its tasks wait for with `satl health %s`, or run `satl service rollback %[1]s`.", d.Name),
-	}
-	if d.Canaries != nil {
-		p.Cause += ": its canaries do not stay healthy"
-	}
-	return troubleWith(p)
-}
-
-// entered returns when a task reached its status. Unlike task.Since, it stays when a new leader hears that again.
-func entered(t *api.Task) time.Time {
-	at := task.Since(t)
-	if own := swarmspec.Time(t.Status.Timestamp); own.After(created(t)) && own.Before(at) {
-		return own
-	}
-	return at
-}
-
-// changed returns when the leader or the node of a task last changed it.
-func changed(t *api.Task) time.Time {
-	return loop.Later(swarmspec.Time(t.Meta.UpdatedAt), task.Since(t))
+	return in.has(problem.AwaitsHealthy.With(given{Names: awaited}))
 }

@@ -165,7 +165,7 @@ func explain(subject satl.Subject, since time.Time, message string, p *satl.Prob
 	if p == nil {
 		return satl.Finding{Subject: subject, Since: since, Advice: "See `satl status " + subject.Name + "`.", Evidence: []string{message}}
 	}
-	return satl.Finding{Subject: subject, Since: since, Problem: p.Kind, Cause: p.Cause, Advice: p.Advice, Evidence: p.Evidence, Console: p.Console}
+	return satl.Finding{Subject: subject, Since: since, Problem: p.Kind, Cause: p.Cause, Advice: p.Advice, Steps: p.Steps, Evidence: p.Evidence, Console: p.Console}
 }
 
 // rolledBackLately reports whether a rollout, which may be nil, is an automatic rollback that runs or has just ended.

@@ -61,6 +61,9 @@ func finish(m *satl.Notification, logs bool) {
 	m.Findings = m.Findings[:len(m.Findings)-m.Omitted]
 	for i := range m.Findings {
 		f := &m.Findings[i]
+		if len(f.Advice) > maxAdvice || !slices.ContainsFunc(f.Steps, func(s remedy.Step) bool { return s.Edit != nil }) {
+			f.Steps = nil
+		}
 		f.Title, f.Cause, f.Advice = incident.Line(f.Title), incident.Line(f.Cause), incident.LineUpTo(maxAdvice, f.Advice)
 		if !logs || i >= maxQuoted {
 			f.Evidence, f.Console = nil, nil
@@ -191,7 +194,7 @@ func textLines(m satl.Notification) (all []string) {
 			all = append(all, "  log: "+l)
 		}
 		if !said[f.Advice] {
-			all, said[f.Advice] = append(all, "  try: "+strings.Join(remedy.Lines(f.Advice), "\n       ")), true
+			all, said[f.Advice] = append(all, "  try: "+strings.Join(f.Try().Lines(), "\n       ")), true
 		}
 	}
 	return all

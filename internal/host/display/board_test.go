@@ -12,6 +12,7 @@ import (
 	"github.com/charmbracelet/x/ansi"
 	"pgregory.net/rapid"
 
+	"satld/internal/model/remedy"
 	"satld/test/terminal"
 	"satld/test/testutil"
 )
@@ -100,7 +101,7 @@ func TestFramesFitAndAreText(t *testing.T) {
 		text := rapid.StringOfN(rapid.RuneFrom([]rune("ab `satl \n\t\r\x1b\u009b\u4e16\u202e")), 0, 120, -1)
 		rows := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Row {
 			r := Row{Name: text.Draw(t, "name"), State: text.Draw(t, "state"), Text: text.Draw(t, "text"), Awaits: text.Draw(t, "awaits"), Since: time.Now()}
-			r.Details = []Detail{{Label: "log", Text: text.Draw(t, "detail")}, {Label: "try", Text: text.Draw(t, "advice"), Advice: true}}
+			r.Details = []Detail{{Label: "log", Text: text.Draw(t, "detail")}, {Label: "try", Advice: remedy.Say(text.Draw(t, "advice"))}}
 			return r
 		}), 0, 8).Draw(t, "rows")
 		width, height := rapid.IntRange(1, 120).Draw(t, "width"), rapid.IntRange(1, 60).Draw(t, "height")

@@ -81,10 +81,10 @@ func (f frame) full(rows []Row, details, room int) (lines []string, fits bool) {
 
 func (f frame) detail(d Detail) (lines []string) {
 	label := fmt.Sprintf("  %-7s", escape.Line(d.Label)+":")
-	if !d.Advice {
+	if d.Advice == nil {
 		return f.wrap(label, d.Text, Plain)
 	}
-	for _, line := range WrapAdvice(label, d.Text, f.width) {
+	for _, line := range WrapAdvice(label, d.Advice, f.width) {
 		lines = append(lines, strings.Split(ansi.Hardwrap(line, f.width, true), "\n")...)
 	}
 	return lines

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"satld/internal/model/remedy"
 	"satld/internal/util/escape"
 )
 
@@ -29,7 +30,7 @@ type Row struct {
 // Detail is a text with a label, such as "log".
 type Detail struct {
 	Label, Text string
-	Advice      bool // see WrapAdvice
+	Advice      remedy.Advice // in place of Text
 }
 
 func (r Row) waits() bool { return !r.Since.IsZero() }

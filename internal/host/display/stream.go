@@ -117,7 +117,7 @@ func (s Stream) warning(line string, advice remedy.Advice) string {
 	if !s.Terminal {
 		return escape.Line(line) + "\n"
 	}
-	lines := WrapAdvice(WarningLabel, advice.String(), s.Width())
+	lines := WrapAdvice(WarningLabel, advice, s.Width())
 	return s.Paint(Warning, WarningLabel) + strings.TrimPrefix(strings.Join(lines, "\n"), WarningLabel) + "\n"
 }
 

@@ -37,9 +37,9 @@ func Wrap(label, text string, width, most int) (lines []string) {
 }
 
 // WrapAdvice is like Wrap for advice. Its YAML gets a line for each key, and is neither wrapped nor cut.
-func WrapAdvice(label, advice string, width int) (lines []string) {
+func WrapAdvice(label string, advice remedy.Advice, width int) (lines []string) {
 	indent := strings.Repeat(" ", ansi.StringWidth(label))
-	for _, part := range remedy.Unfold(advice) {
+	for _, part := range advice.Paragraphs() {
 		lines = append(lines, Wrap(label, part.Text, width, 0)...)
 		for _, line := range part.YAML {
 			lines = append(lines, indent+"  "+escape.Line(line))

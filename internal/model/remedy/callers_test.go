@@ -15,7 +15,7 @@ import (
 // Advice that spelled a flag by itself would give it to Compose services too.
 func TestAdviceSpellsNoFlags(t *testing.T) {
 	flag := regexp.MustCompile(`service (update|scale)\b|--((health|ready|limit|reserve|update|rollback|restart|replicas|ulimit)-[a-z]|no-healthcheck|preset|replicas|fail-open)`)
-	for _, dir := range []string{"admit", "diagnosis", "incident", "notify"} {
+	for _, dir := range []string{"admit", "diagnosis", "diagnosis/internal/problem", "incident", "notify"} {
 		files, err := filepath.Glob(filepath.Join("../../../api/internal", dir, "*.go"))
 		if err != nil || len(files) == 0 {
 			t.Fatalf("%s: no files: %v", dir, err)

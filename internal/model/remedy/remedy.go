@@ -27,6 +27,9 @@ func For(name string, labels map[string]string) Service {
 	return Service{name: name, stack: t.Stack, key: t.FileKey()}
 }
 
+// String returns the name of the service.
+func (s Service) String() string { return s.name }
+
 // How is Edit as the end of a sentence, without a period.
 func (s Service) How(changes ...Change) string { return s.Edit(changes...).String() }
 
@@ -123,10 +126,15 @@ var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 func Shell(argv ...string) string {
 	var words []string
 	for _, arg := range argv {
-		if !plainWord.MatchString(arg) {
-			arg = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
-		}
-		words = append(words, arg)
+		words = append(words, Quote(arg))
 	}
 	return "`" + strings.Join(words, " ") + "`"
+}
+
+// Quote returns a text as one word of a shell's command.
+func Quote(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

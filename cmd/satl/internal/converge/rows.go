@@ -113,7 +113,7 @@ func detailsOf(p *satl.Problem) []display.Detail {
 		details = append(details, display.Detail{Label: "log", Text: p.LastWords})
 	}
 	if p.Advice != "" {
-		details = append(details, display.Detail{Label: "try", Text: p.Advice, Advice: true})
+		details = append(details, display.Detail{Label: "try", Advice: p.Try()})
 	}
 	return details
 }

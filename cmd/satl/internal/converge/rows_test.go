@@ -3,11 +3,12 @@
 package converge
 
 import (
-	"slices"
+	"reflect"
 	"testing"
 
 	"satld/api/satl"
 	"satld/internal/host/display"
+	"satld/internal/model/remedy"
 )
 
 func TestStepOfAJobHasItsName(t *testing.T) {
@@ -19,8 +20,8 @@ func TestStepOfAJobHasItsName(t *testing.T) {
 
 func TestStartingTaskGetsItsAdvice(t *testing.T) {
 	got := detailsOf(&satl.Problem{Kind: satl.ProbeFails, Tentative: true, Cause: "HTTP 502", LastWords: "refused", Advice: "Correct the port."})
-	want := []display.Detail{{Label: "seen", Text: "HTTP 502"}, {Label: "log", Text: "refused"}, {Label: "try", Text: "Correct the port.", Advice: true}}
-	if !slices.Equal(got, want) {
+	want := []display.Detail{{Label: "seen", Text: "HTTP 502"}, {Label: "log", Text: "refused"}, {Label: "try", Advice: remedy.Say("Correct the port.")}}
+	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -59,7 +59,7 @@ func (w *deployWatch) summarize(ctx context.Context) error {
 			}
 			summary.AddLog("  log:  ", p.Console)
 			if p.Advice != "" {
-				summary.AddAdvice("  try:  ", p.Advice)
+				summary.AddAdvice("  try:  ", p.Try())
 			}
 		}
 	}

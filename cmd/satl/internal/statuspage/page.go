@@ -14,6 +14,7 @@ import (
 	"github.com/docker/cli/cli/streams"
 
 	"satld/internal/host/display"
+	"satld/internal/model/remedy"
 )
 
 // WatchInterval is the time between two refreshes of a watch.
@@ -80,7 +81,7 @@ func (p *Page) AddLog(label string, lines []string) {
 }
 
 // AddAdvice is like Add for advice, whose YAML gets a line for each key.
-func (p *Page) AddAdvice(label, advice string) {
+func (p *Page) AddAdvice(label string, advice remedy.Advice) {
 	p.Lines = append(p.Lines, display.WrapAdvice(label, advice, p.Width)...)
 }
 

@@ -185,7 +185,7 @@ func (p *Page) AddNotes(notes []satl.Note) {
 	for _, n := range notes {
 		p.Add("note: ", n.Text)
 		if n.Advice != "" {
-			p.AddAdvice("  try:   ", n.Advice)
+			p.AddAdvice("  try:   ", n.Try())
 		}
 	}
 }
@@ -206,7 +206,7 @@ func (p *Page) addBriefly(problem *satl.Problem, level detail) {
 	case level == shortAdvice:
 		p.AddAtMost(1, "  try: ", problem.Advice)
 	default:
-		p.AddAdvice("  try: ", problem.Advice)
+		p.AddAdvice("  try: ", problem.Try())
 	}
 }
 
@@ -278,7 +278,7 @@ func (p *Page) AddProblem(problem *satl.Problem) {
 	}
 	p.AddLog("  log:   ", problem.Console)
 	if problem.Advice != "" {
-		p.AddAdvice("  try:   ", problem.Advice)
+		p.AddAdvice("  try:   ", problem.Try())
 	}
 }
 
