@@ -4,6 +4,7 @@ package history
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -21,7 +22,7 @@ import (
 )
 
 const (
-	// maxDeploys is how many deploys are kept for a service: the latest.
+	// maxDeploys is how many deploys are kept for a service: the latest. It also limits its predecessors.
 	maxDeploys = Steps
 	// rewatchDelay is the wait for the next store, after this node has left a cluster or changed its role.
 	rewatchDelay = 100 * time.Millisecond
@@ -35,15 +36,24 @@ type Cluster interface {
 }
 
 // Deploys remembers when services got a spec that needs new tasks. The store knows only the last rollout,
-// and forgets that at the next scaling. The zero value is ready, and safe for concurrent use.
+// and forgets that at the next scaling. A service continues the removed ones that had its name, as after
+// `compose down` and `up`. The zero value is ready, and safe for concurrent use.
 type Deploys struct {
 	mu       sync.Mutex
-	services map[string]deployed // by ID
+	services map[string]deployed // by name
 }
 
 type deployed struct {
 	seen    *api.Service  // must not be modified; see storepeek
+	at      time.Time     // when it was seen
 	deploys []satl.Deploy // oldest first
+	earlier []predecessor // likewise
+}
+
+// predecessor is a removed service that had the same name.
+type predecessor struct {
+	id   string
+	seen time.Time // last
 }
 
 // Run follows the store until ctx ends. It begins when the store is loaded, because a replay of the log
@@ -66,44 +76,58 @@ func (d *Deploys) Run(ctx context.Context, c Cluster) error {
 	return nil
 }
 
-// observe notes the changes of all services, and forgets those that are gone.
+// observe notes the changes of all services, and forgets those that have been gone for an hour.
 func (d *Deploys) observe(s *store.MemoryStore) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	now, before := time.Now(), d.services
-	d.services = make(map[string]deployed, len(before))
+	if d.services == nil {
+		d.services = map[string]deployed{}
+	}
+	now := time.Now()
 	s.View(func(tx store.ReadTx) {
 		for svc := range storepeek.EachService(tx) {
-			d.services[svc.ID] = before[svc.ID].after(svc, now)
+			name := svc.Spec.Annotations.Name
+			d.services[name] = d.services[name].after(svc, now)
 		}
 	})
+	maps.DeleteFunc(d.services, func(_ string, known deployed) bool { return now.Sub(known.at) >= Span })
 }
 
-// Of returns the deploys of a service within the last hour, oldest first.
-func (d *Deploys) Of(s *store.MemoryStore, serviceID string) (deploys []satl.Deploy) {
+// Of returns the deploys of a service within the last hour, oldest first, and the IDs that its name had before in that time.
+func (d *Deploys) Of(s *store.MemoryStore, serviceID string) (deploys []satl.Deploy, earlierIDs []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	var known deployed
 	s.View(func(tx store.ReadTx) {
 		if svc := storepeek.Service(tx, serviceID); svc != nil {
-			deploys = d.services[serviceID].after(svc, time.Now()).deploys // Run may lag behind
+			known = d.services[svc.Spec.Annotations.Name].after(svc, time.Now()) // Run may lag behind
 		}
 	})
-	return append([]satl.Deploy{}, deploys...)
+	for _, p := range known.earlier {
+		earlierIDs = append(earlierIDs, p.id)
+	}
+	return append([]satl.Deploy{}, known.deploys...), earlierIDs
 }
 
 // after returns what is known after a look at the service. It does not modify d.
 func (d deployed) after(svc *api.Service, now time.Time) deployed {
-	deploys := d.deploys
+	deploys, earlier := d.deploys, d.earlier
 	switch {
 	case d.seen == nil:
 		deploys = storedDeploys(svc)
+	case d.seen.ID != svc.ID:
+		deploys = slices.Concat(deploys, storedDeploys(svc))
+		earlier = append(slices.Clip(earlier), predecessor{d.seen.ID, d.at})
 	case d.seen != svc && needsNewTasks(d.seen, svc):
 		deploys = append(slices.Clip(deploys), deploy(swarmspec.Time(svc.Meta.UpdatedAt), svc.SpecVersion, &svc.Spec))
 	}
 	for len(deploys) > maxDeploys || len(deploys) > 0 && now.Sub(deploys[0].At) >= Span {
 		deploys = deploys[1:]
 	}
-	return deployed{svc, deploys}
+	for len(earlier) > maxDeploys || len(earlier) > 0 && now.Sub(earlier[0].seen) >= Span {
+		earlier = earlier[1:]
+	}
+	return deployed{svc, now, deploys, earlier}
 }
 
 // storedDeploys returns the deploys that a service itself tells of: its creation, while it has that spec, and

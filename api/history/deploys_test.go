@@ -56,4 +56,12 @@ func TestDeploys(t *testing.T) {
 	if len(d.deploys) != maxDeploys || !d.deploys[maxDeploys-1].At.Equal(now) {
 		t.Errorf("after many: %v", d.deploys)
 	}
+
+	created := &api.Service{ID: "again", Meta: api.Meta{CreatedAt: svc.Meta.UpdatedAt}, SpecVersion: &api.Version{}, Spec: svc.Spec}
+	if d = d.after(created, now); len(d.deploys) != maxDeploys || d.deploys[maxDeploys-1].Version != 1 || len(d.earlier) != 1 {
+		t.Errorf("after down and up: %+v", d)
+	}
+	if d = d.after(created, now.Add(Span)); len(d.earlier) != 0 {
+		t.Errorf("an hour after that: %+v", d)
+	}
 }

@@ -119,13 +119,15 @@ func (r *Recorder) Probed(serviceID string, result healthcheck.Result) {
 	}
 }
 
-// Part returns the last hour of a service on this node.
-func (r *Recorder) Part(serviceID string) Part {
+// Part returns the last hour of a service on this node, under all IDs that it has had.
+func (r *Recorder) Part(serviceIDs ...string) Part {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	p := Part{Now: time.Now()}
-	if s := r.services[serviceID]; s != nil {
-		p.Samples = slices.Clone(s.samples)
+	for _, id := range serviceIDs {
+		if s := r.services[id]; s != nil {
+			p.Samples = append(p.Samples, s.samples...)
+		}
 	}
 	return p
 }

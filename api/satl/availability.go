@@ -13,7 +13,7 @@ type Availability struct {
 	Warnings []string `json:",omitempty"` // why recent incidents may be missing
 }
 
-// Timeline says when a service was up.
+// Timeline says when a service was up. It includes the removed services that had its name.
 type Timeline struct {
 	ID, Name string
 	Periods  []Period     `json:",omitempty"` // oldest first. They do not overlap, and nothing is known about the time outside them
@@ -27,7 +27,7 @@ type Period struct {
 	Up         time.Duration `json:",omitzero"` // it served, and had no incident
 	Degraded   time.Duration `json:",omitzero"` // it served during an incident
 	Down       time.Duration `json:",omitzero"` // no task served, or a job had failed
-	Idle       time.Duration `json:",omitzero"` // it was stopped or had finished, or it is a job
+	Idle       time.Duration `json:",omitzero"` // it was stopped, removed or had finished, or it is a job
 }
 
 // DeployMark is a deploy on a Timeline.

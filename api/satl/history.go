@@ -5,7 +5,7 @@ package satl
 import "time"
 
 // History is the response of GET /satl/v1/services/{id}/history: the last hour of a service, summed over
-// its tasks. Nodes keep it in memory, so it begins again when their daemon starts.
+// its tasks, and over removed services with its name. Nodes keep it in memory, so it begins again when their daemon starts.
 type History struct {
 	ID      string
 	Name    string

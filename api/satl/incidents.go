@@ -66,6 +66,15 @@ type Incident struct {
 	Downtime time.Duration `json:",omitzero"` // the part of Duration in which no task served, or its node was down
 	Crashes  int           `json:",omitzero"` // tasks that failed after they had served, or attempts of a job
 	Revision uint64        `json:",omitzero"` // of a deploy
+
+	// Occurrences are its times, oldest first, if it has begun more than once. Beyond 32, close ones are joined.
+	Occurrences []Occurrence `json:",omitempty"`
+}
+
+// Occurrence is one of the times of an Incident, or several that were joined.
+type Occurrence struct {
+	Start, End time.Time     // End is the daemon's clock while it lasts
+	Duration   time.Duration // without the breaks between joined ones
 }
 
 // Cause is why an Incident happened. The first one of a deploy says what has changed.

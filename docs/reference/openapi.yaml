@@ -2443,7 +2443,7 @@ components:
           description: 'a secret: responses have only its scheme and host'
     History:
       type: object
-      description: 'History is the response of GET /satl/v1/services/{id}/history: the last hour of a service, summed over its tasks. Nodes keep it in memory, so it begins again when their daemon starts.'
+      description: 'History is the response of GET /satl/v1/services/{id}/history: the last hour of a service, summed over its tasks, and over removed services with its name. Nodes keep it in memory, so it begins again when their daemon starts.'
       required: [ID, Name, Step, Points, Deploys, Missing]
       properties:
         Deploys:
@@ -2503,6 +2503,10 @@ components:
         Name:
           type: string
           description: for FindingLeader, the manager that misses it
+        Occurrences:
+          type: array
+          description: Occurrences are its times, oldest first, if it has begun more than once. Beyond 32, close ones are joined.
+          items: {$ref: '#/components/schemas/Occurrence'}
         PartOf:
           type: string
           description: the ID of the reboot of a node that explains it
@@ -2751,6 +2755,22 @@ components:
         - `fails`: its packet filter cannot be written, ignores the rules, or blocks a published port
         - `unknown`: the node has not answered
       enum: [old-task, behind, fails, unknown]
+    Occurrence:
+      type: object
+      description: Occurrence is one of the times of an Incident, or several that were joined.
+      required: [Start, End, Duration]
+      properties:
+        Duration:
+          $ref: '#/components/schemas/Duration'
+          description: without the breaks between joined ones
+        End:
+          type: string
+          format: date-time
+          description: End is the daemon's clock while it lasts
+        Start:
+          type: string
+          format: date-time
+          description: End is the daemon's clock while it lasts
     Origin:
       type: string
       description: |-
@@ -2787,7 +2807,7 @@ components:
           format: date-time
         Idle:
           $ref: '#/components/schemas/Duration'
-          description: it was stopped or had finished, or it is a job
+          description: it was stopped, removed or had finished, or it is a job
         Start:
           type: string
           format: date-time
@@ -3904,7 +3924,7 @@ components:
           type: integer
     Timeline:
       type: object
-      description: Timeline says when a service was up.
+      description: Timeline says when a service was up. It includes the removed services that had its name.
       required: [ID, Name]
       properties:
         Deploys:

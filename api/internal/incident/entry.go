@@ -136,7 +136,7 @@ func (e *entry) shown(now time.Time) satl.Incident {
 	return satl.Incident{
 		ID: e.id(), Subject: e.Subject, Stack: e.Stack, Kind: e.Kind, Title: e.title(now), Causes: causes,
 		Start: e.Start, End: e.End, Times: e.Times, Duration: e.Active.read(now), Downtime: e.Down.read(now),
-		Crashes: e.Crashes, Revision: e.Deploy.Number,
+		Crashes: e.Crashes, Revision: e.Deploy.Number, Occurrences: e.occurrences(now),
 	}
 }
 

@@ -5,7 +5,9 @@ package incident
 import (
 	"cmp"
 	"log/slog"
+	"maps"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,26 +22,37 @@ import (
 	"satld/orchestrator/task"
 )
 
-// The pauses of each service are a resource in the store. Earlier releases ignore them.
+// The pauses of each service are a resource in the store, under its ID. Those of a removed service wait under its name
+// for the next service with that name, because `compose down` and `up` change the ID. A leader of 0.7.0 deletes these.
 const (
-	pausesKind   = "satl.pauses"
-	pausesPrefix = "pauses."
+	pausesKind    = "satl.pauses"
+	pausesPrefix  = "pauses."
+	removedPrefix = "removed."
+	// maxRemoved limits the removed services whose pauses are kept. Each one-off run is such a service.
+	maxRemoved = 1000
 )
+
+// removedKey returns what stands for the ID of a removed service. The store ignores the case of names.
+func removedKey(name string) string { return removedPrefix + strings.ToLower(name) }
 
 // pauses are the times in which a service did not serve, even without an incident. Only its timeline needs them.
 type pauses struct {
-	Since   time.Time // when it was first seen to serve, or to be idle. It is zero until then
+	Name    string    `json:",omitempty"` // of the service
+	Since   time.Time // when it was first seen to serve, to be idle or to be down. It is zero until then
 	Idle    stopwatch `json:",omitzero"` // it was not meant to serve
 	Outages stopwatch `json:",omitzero"` // an update that stops its only task first is no incident for a minute
 
 	damage error // why the resource cannot be read
 }
 
-// pauses returns the stored ones, by the IDs of their services.
-func (r *Reader) pauses(tx store.ReadTx) map[string]pauses {
+// pausesByID has the pauses of all services, by their IDs or by removedKey.
+type pausesByID map[string]pauses
+
+// pauses returns the stored ones.
+func (r *Reader) pauses(tx store.ReadTx) pausesByID {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	all, decoded := make(map[string]pauses, len(r.paused)), make(map[*api.Resource]pauses, len(r.paused))
+	all, decoded := make(pausesByID, len(r.paused)), make(map[*api.Resource]pauses, len(r.paused))
 	for resource := range storepeek.EachResource(tx, pausesPrefix) {
 		p, known := r.paused[resource]
 		if !known {
@@ -72,6 +85,9 @@ func (p pauses) after(tx store.ReadTx, d satl.Diagnosis, previous, now time.Time
 		p.Since = cmp.Or(p.Since, now)
 		p.Idle.stop(within(d.OutageSince))
 		p.Outages.start(within(d.OutageSince))
+	case d.State == satl.Down && p.Since.IsZero(): // it has never served. Its incident has the outage
+		p.Since = loop.Earlier(cmp.Or(d.Since, now), now)
+		p.Idle.start(p.Since)
 	}
 	return p
 }
@@ -88,25 +104,79 @@ func runningSince(tx store.ReadTx, serviceID string, previous, now time.Time) ti
 	return first
 }
 
-// changedPauses returns the pauses that differ from the stored ones after a status of all services. Those of a removed service are zero.
-func (r *Reader) changedPauses(tx store.ReadTx, s satl.Status, previous time.Time, log *slog.Logger) map[string]pauses {
-	stored, changed := r.pauses(tx), map[string]pauses{}
+// of returns the pauses of a service. Until it has its own, they are those of the last service with its name.
+func (all pausesByID) of(id, name string) pauses {
+	if own, ok := all[id]; ok {
+		return own
+	}
+	return all[removedKey(name)]
+}
+
+// retire moves the pauses of removed services to their names. They are idle from the given time on.
+func (all pausesByID) retire(tx store.ReadTx, at time.Time) {
+	for id, p := range all {
+		if strings.HasPrefix(id, removedPrefix) || storepeek.Service(tx, id) != nil {
+			continue
+		}
+		delete(all, id)
+		if p.Name != "" { // 0.7.0 has stored none
+			p.Outages.stop(at)
+			p.Idle.start(at)
+			all[removedKey(p.Name)] = p
+		}
+	}
+}
+
+// expire drops the pauses of removed services beyond the limits, beginning with those that have been idle longest.
+func (all pausesByID) expire(now time.Time) {
+	var removed []string
+	for id := range all {
+		if strings.HasPrefix(id, removedPrefix) {
+			removed = append(removed, id)
+		}
+	}
+	slices.SortFunc(removed, func(a, b string) int { return cmp.Or(all[b].Idle.Since.Compare(all[a].Idle.Since), cmp.Compare(a, b)) })
+	for i, id := range removed {
+		if i >= maxRemoved || now.Sub(all[id].Idle.Since) > maxAge {
+			delete(all, id)
+		}
+	}
+}
+
+// changedPauses returns the pauses that differ from the stored ones after a status of all services. Those to delete are zero.
+func (r *Reader) changedPauses(tx store.ReadTx, s satl.Status, previous time.Time, log *slog.Logger) pausesByID {
+	stored := r.pauses(tx)
+	all := maps.Clone(stored)
+	all.retire(tx, previous)
 	for _, d := range s.Services {
-		old := stored[d.ID]
-		next := old.after(tx, d, previous, s.At)
+		if storepeek.Service(tx, d.ID) == nil { // it was removed after the status
+			continue
+		}
+		next := all.of(d.ID, d.Name).after(tx, d, previous, s.At)
 		if next.damage != nil {
 			log.Warn("cannot read when service has paused; replacing the record", "service", d.Name, "err", next.damage)
-			next.damage = nil
 		}
+		next.Name, next.damage = d.Name, nil
+		delete(all, removedKey(d.Name))
+		all[d.ID] = next
 		if next.Since.IsZero() { // there is nothing to keep yet
-			next = pauses{}
+			delete(all, d.ID)
 		}
-		if !reflect.DeepEqual(old, next) {
-			changed[d.ID] = next
+	}
+	all.expire(s.At)
+	return all.changesFrom(stored)
+}
+
+// changesFrom returns the pauses that differ from the stored ones. Those that are gone are zero.
+func (all pausesByID) changesFrom(stored pausesByID) pausesByID {
+	changed := pausesByID{}
+	for id, p := range all {
+		if !reflect.DeepEqual(stored[id], p) {
+			changed[id] = p
 		}
 	}
 	for id := range stored {
-		if storepeek.Service(tx, id) == nil {
+		if _, kept := all[id]; !kept {
 			changed[id] = pauses{}
 		}
 	}

@@ -118,7 +118,7 @@ func (r *Reader) List(tx store.ReadTx, since, now time.Time, names ...string) (s
 	}
 	slices.SortStableFunc(list.Incidents, func(a, b satl.Incident) int { return a.Start.Compare(b.Start) })
 	if _, horizon := j.expired(); since.Before(horizon) {
-		list.Warnings = []string{"incidents that ended before " + horizon.UTC().Format(time.RFC3339) + " are not kept"}
+		list.Warnings = []string{"incidents that ended before " + horizon.In(since.Location()).Format(time.RFC3339) + " are not kept"}
 	}
 	return list, nil
 }

@@ -30,8 +30,8 @@ const (
 	layers
 )
 
-// Availability returns the timelines of the named services, or else of all. gap is the time without a leader that still
-// lasts, or zero.
+// Availability returns the timelines of the named services, or else of all. Each includes the removed services that had
+// its name. gap is the time without a leader that still lasts, or zero.
 func (r *Reader) Availability(tx store.ReadTx, since, now time.Time, gap Gap, names ...string) (satl.Availability, error) {
 	services, err := selectServices(tx, names)
 	if err != nil {
@@ -55,18 +55,19 @@ func (r *Reader) Availability(tx store.ReadTx, since, now time.Time, gap Gap, na
 	all := satl.Availability{At: now, Since: since, Services: make([]satl.Timeline, len(services))}
 	for i, svc := range services {
 		line := satl.Timeline{ID: svc.ID, Name: svc.Spec.Annotations.Name}
-		// Earlier incidents are those of a removed service with the same name, or may have expired.
-		from := loop.Later(swarmspec.Time(svc.Meta.CreatedAt), loop.Later(since, horizon))
-		p := painting{from: from, to: now}
+		known := paused.of(svc.ID, line.Name)
+		// Incidents alone would make a service look worse than it was, so the line begins with its pauses.
+		first := loop.Earlier(swarmspec.Time(svc.Meta.CreatedAt), cmp.Or(known.Since, now))
+		p := painting{from: loop.Later(first, loop.Later(since, horizon)), to: now}
 		p.add(layerUnknown, unknown...)
-		p.addPauses(paused[svc.ID])
+		p.addPauses(known)
 		for _, e := range recent[key{Service(line.Name), topicHealth}] {
 			p.add(layerDown, e.spans(e.Down, now)...)
 			p.add(layerDegraded, e.spans(e.Active, now)...)
 		}
 		line.Periods = p.periods()
 		for _, e := range recent[key{Service(line.Name), topicDeploy}] {
-			if d := e.Deploy; d.ServiceID == svc.ID && !e.Start.Before(since) {
+			if d := e.Deploy; !e.Start.Before(since) {
 				line.Deploys = append(line.Deploys, satl.DeployMark{At: e.Start, Revision: d.Number, Rollback: d.Rollback, Outcome: satl.Outcome(d.Outcome)})
 			}
 		}
@@ -106,6 +107,17 @@ func (e *entry) spans(w stopwatch, now time.Time) []span {
 		end = known[0].Start
 	}
 	return append([]span{{e.Start, end, max(end.Sub(e.Start)-missing, 0)}}, known...)
+}
+
+// occurrences returns satl.Incident.Occurrences.
+func (e *entry) occurrences(now time.Time) (all []satl.Occurrence) {
+	if e.Times < 2 {
+		return nil
+	}
+	for _, s := range e.spans(e.Active, now) {
+		all = append(all, satl.Occurrence{Start: s.Start, End: s.End, Duration: s.lasted()})
+	}
+	return all
 }
 
 // painting collects the spans of a service between two times.

@@ -90,6 +90,17 @@ func TestTimelineHasTheBreaksOfAnIncident(t *testing.T) {
 	}
 	r.expect("1m0s+4s web crashed 2 times, and was down for 4s: exit code 3")
 	r.expectPeriods(Gap{}, "0s up 1m0s", "1m0s down 2s", "1m2s up 10m3s", "11m5s down 2s", "11m7s up 10m3s")
+	list, err := r.list(epoch)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, o := range list.Incidents[0].Occurrences {
+		got = append(got, fmt.Sprint(o.Start.Sub(epoch), "+", o.Duration))
+	}
+	if want := []string{"1m0s+2s", "11m5s+2s"}; !slices.Equal(got, want) {
+		t.Errorf("its times are %q, want %q", got, want)
+	}
 }
 
 func TestTimelineOfALongCrashLoop(t *testing.T) {
@@ -176,29 +187,90 @@ func TestTimelineWithoutALeader(t *testing.T) {
 	r.expectPeriods(Gap{}, "0s up 1m0s", "1h1m0s up 1m0s")
 }
 
-func TestTimelineOfANewServiceWithAnOldName(t *testing.T) {
+// down removes web.
+func (r *rig) down() {
+	r.write(func(tx store.Tx) error { return store.DeleteService(tx, r.web.ID) })
+	r.status.Services = r.status.Services[:0]
+}
+
+// up creates web again, with another ID.
+func (r *rig) up() {
+	r.status.Services = r.status.Services[:1]
+	r.web.ID += "+"
+	r.set(satl.Updating, 0, nil)
+	r.write(func(tx store.Tx) error {
+		meta := api.Meta{CreatedAt: ptypes.MustTimestampProto(r.status.At)}
+		return store.CreateService(tx, &api.Service{ID: r.web.ID, Meta: meta, Spec: api.ServiceSpec{Annotations: api.Annotations{Name: "web"}}})
+	})
+}
+
+func TestTimelineThroughDownAndUp(t *testing.T) {
+	r := newRig(t)
+	r.pass(time.Minute)
+	r.set(satl.Down, 0, exits)
+	r.pass(time.Minute)
+	r.set(satl.Healthy, 1, nil)
+	r.pass(time.Minute)
+	r.down()
+	r.pass(time.Hour)
+	r.elect()
+	r.up()
+	before := []string{"0s up 1m0s", "1m0s down 1m0s", "2m0s up 55s"}
+	r.expectPeriods(Gap{}, append(before, "2m55s idle 1h0m5s")...) // no pass has seen it yet
+	r.pass(time.Minute)
+	r.set(satl.Healthy, 1, nil)
+	r.pass(time.Minute)
+
+	r.down()
+	r.up() // between two passes
+	r.pass(5 * time.Second)
+	r.set(satl.Healthy, 1, nil)
+	r.pass(time.Minute)
+	r.expectPeriods(Gap{}, append(before, "2m55s idle 1h1m5s", "1h4m0s up 55s", "1h4m55s idle 10s", "1h5m5s up 1m0s")...)
+}
+
+func TestTimelineKeepsAFailedFirstDeploy(t *testing.T) {
+	r := newRig(t)
+	r.write(func(tx store.Tx) error {
+		return records.Put(tx, kind, resourceID(1), entry{
+			Number: 1, key: key{Service("web"), topicDeploy}, Start: epoch, End: epoch, Deploy: deployed{ServiceID: "id", Number: 1, Outcome: revision.Failed},
+		})
+	})
+	r.set(satl.Down, 0, exits)
+	r.pass(time.Minute)
+	r.down()
+	r.pass(time.Minute)
+	r.up()
+	r.set(satl.Healthy, 1, nil)
+	r.pass(time.Minute)
+	r.expectPeriods(Gap{}, "0s down 1m0s", "1m0s idle 1m0s", "2m0s up 1m0s")
+	if got := r.timeline(Gap{}).Deploys; len(got) == 0 || got[0].Outcome != satl.OutcomeFailed {
+		t.Errorf("deploys: %+v", got)
+	}
+}
+
+// A leader of 0.7.0 deletes the pauses of a removed service. Its incidents alone must not count against the next one.
+func TestTimelineOfAServiceWhosePastIsLost(t *testing.T) {
 	r := newRig(t)
 	r.set(satl.Down, 0, exits)
 	r.pass(time.Minute)
-	j := newJournal(nil, epoch)
-	j.entries = []*entry{{Number: 10}}
-	j.recordDeploy(deploy{deployed: deployed{ServiceID: "id", Number: 7, Outcome: revision.Completed}, service: "web", start: epoch, end: epoch})
-	j.recordDeploy(deploy{deployed: deployed{ServiceID: "new", Number: 1, Outcome: revision.Failed}, service: "web", start: r.status.At, end: r.status.At})
-	j.entries[0].End = epoch
-	if err := j.save(r.store); err != nil {
-		t.Fatal(err)
-	}
-	r.write(func(tx store.Tx) error { return store.DeleteService(tx, "id") })
-	r.write(func(tx store.Tx) error {
-		meta := api.Meta{CreatedAt: ptypes.MustTimestampProto(r.status.At)}
-		return store.CreateService(tx, &api.Service{ID: "new", Meta: meta, Spec: api.ServiceSpec{Annotations: api.Annotations{Name: "web"}}})
-	})
-	r.web.ID = "new"
+	r.down()
+	r.write(func(tx store.Tx) error { return store.DeleteResource(tx, pausesPrefix+"id") })
+	r.up()
 	r.set(satl.Healthy, 1, nil)
 	r.pass(time.Minute)
 	r.expectPeriods(Gap{}, "1m0s up 1m0s")
-	if got := r.timeline(Gap{}).Deploys; len(got) != 1 || got[0].Revision != 1 || got[0].Outcome != satl.OutcomeFailed {
-		t.Errorf("deploys: %+v", got)
+}
+
+func TestPausesOfRemovedServicesAreLimited(t *testing.T) {
+	all := pausesByID{"id": {Idle: stopwatch{Since: epoch.Add(-2 * maxAge)}}}
+	for i := range maxRemoved + 1 {
+		all[removedKey(fmt.Sprint(i))] = pauses{Idle: stopwatch{Since: epoch.Add(time.Duration(i))}}
+	}
+	all.expire(epoch)
+	_, oldest := all[removedKey("0")]
+	if _, stopped := all["id"]; oldest || !stopped || len(all) != maxRemoved+1 {
+		t.Errorf("%d are kept; the oldest: %v; a stopped service: %v", len(all), oldest, stopped)
 	}
 }
 
@@ -250,8 +322,10 @@ func TestPausesInTheStore(t *testing.T) {
 	}
 	r.write(func(tx store.Tx) error { return store.DeleteService(tx, "id") })
 	r.status.Services = nil
+	r.pass(time.Minute)
+	r.status.At = r.status.At.Add(maxAge)
 	if r.pass(time.Minute); len(stored()) > 0 {
-		t.Error("the record outlives its service")
+		t.Error("the record of a removed service does not expire")
 	}
 	r.store.View(func(tx store.ReadTx) {
 		if _, err := new(Reader).Availability(tx, epoch, epoch, Gap{}, "web"); !errdefs.IsNotFound(err) {

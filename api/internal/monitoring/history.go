@@ -7,6 +7,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
@@ -29,6 +30,8 @@ import (
 const (
 	// partPath, followed by the ID of a service, is where a node answers with its history.Part.
 	partPath = "/satl/v1/history/"
+	// earlierParameter adds the part of an ID that the service had before. A node of 0.7.0 ignores it.
+	earlierParameter = "earlier"
 	// askTimeout is how long a request waits for nodes.
 	askTimeout = time.Second
 )
@@ -59,7 +62,8 @@ func (h *Handler) Routes(r httpx.Router) {
 // NodeRoutes registers the routes that this node serves to managers.
 func (h *Handler) NodeRoutes(r httpx.Router) {
 	r.WhileLoading().Get(partPath+"{id}", func(w http.ResponseWriter, r *http.Request) error {
-		return httpx.WriteJSON(w, http.StatusOK, h.Recorder.Part(httpx.PathVar(r, "id")))
+		ids := append(r.URL.Query()[earlierParameter], httpx.PathVar(r, "id"))
+		return httpx.WriteJSON(w, http.StatusOK, h.Recorder.Part(ids...))
 	})
 }
 
@@ -70,13 +74,14 @@ func (h *Handler) history(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), askTimeout)
 	defer cancel()
+	deploys, earlierIDs := h.Deploys.Of(h.Cluster.Store(), svc.ID)
 	parts, errs := nodeapi.AskEach(h.Cluster, h.witnesses(svc), func(n nodeapi.Node) (part history.Part, err error) {
-		err = n.Ask(ctx, http.MethodGet, partPath+svc.ID, nil, nil, &part)
+		err = n.Ask(ctx, http.MethodGet, partPath+svc.ID, url.Values{earlierParameter: earlierIDs}, nil, &part)
 		return part, err
 	})
 	out := satl.History{
 		ID: svc.ID, Name: svc.Spec.Annotations.Name, Step: history.Step, Points: history.Sum(parts, time.Now()),
-		Deploys: h.Deploys.Of(h.Cluster.Store(), svc.ID), Missing: []string{},
+		Deploys: deploys, Missing: []string{},
 	}
 	for _, err := range errs {
 		out.Missing = append(out.Missing, err.Error())
