@@ -70,7 +70,8 @@ type recorder struct {
 func (r *recorder) Header() http.Header    { return r.header }
 func (r *recorder) WriteHeader(status int) { r.status = status }
 
-// status returns the status of the cluster. On a node that cannot have one, the error is a notice.
+// status returns the status of the cluster, whose clock is in the zone of the pages. On a node that cannot have one,
+// the error is a notice.
 func (d *dashboard) status(ctx context.Context, query string) (s satl.Status, err error) {
 	if d.refused.Load() { // the daemon logs each refusal
 		if err := d.checkRole(ctx); err != nil {
@@ -82,6 +83,7 @@ func (d *dashboard) status(ctx context.Context, query string) (s satl.Status, er
 	if d.refused.Store(refused); refused {
 		return s, cmp.Or(d.checkRole(ctx), err)
 	}
+	s.At = s.At.In(d.Zone)
 	return s, err
 }
 

@@ -8,13 +8,18 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"satld/api/satl"
 	"satld/dashboard/internal/timeline"
 )
 
-// windowParameter is the one in the address of a page that chooses its window.
-const windowParameter = "last"
+const (
+	// windowParameter is the one in the address of a page that chooses its window.
+	windowParameter = "last"
+	// openEvents is how many events of a service are shown at once, and mostEvents how many on request.
+	openEvents, mostEvents = 10, 1000
+)
 
 // windowNamed returns the window with a name, or the default for "". The error is a notice.
 func windowNamed(name string) (timeline.Window, error) {
@@ -37,7 +42,34 @@ type availability struct {
 	Window   timeline.Window
 	Choices  []choice
 	Warnings []string
+	Events   events                    // only on the page of a service
 	lines    map[string]*timeline.Line // by the IDs of services; nil if the daemon has not told
+}
+
+// events has the exact times of a line, newest first.
+type events struct {
+	Recent, Earlier []event
+	More            int
+}
+
+type event struct {
+	timeline.Event
+	When string
+}
+
+func eventsOf(t satl.Timeline, now time.Time) events {
+	all := timeline.Events(t)
+	var shown []event
+	for _, e := range all[:min(len(all), mostEvents)] {
+		start := moment{e.Start, now}
+		if e.End.IsZero() {
+			shown = append(shown, event{e, start.Clock()})
+		} else {
+			shown = append(shown, event{e, start.until(e.End)})
+		}
+	}
+	open := min(len(shown), openEvents)
+	return events{shown[:open], shown[open:], len(all) - len(shown)}
 }
 
 // choice is a link to the same page with another window.
@@ -58,23 +90,32 @@ func (availability) Legend() (runs []timeline.Run) {
 }
 
 // Marks returns one mark of each kind, for the legend.
-func (availability) Marks() []timeline.Mark { return []timeline.Mark{{}, {Failed: true}} }
+func (availability) Marks() (marks []timeline.Mark) {
+	for _, r := range timeline.Results {
+		marks = append(marks, timeline.Mark{Result: r})
+	}
+	return marks
+}
 
 // availability returns the line of the named service, or for "" those of all.
-func (d *dashboard) availability(ctx context.Context, window timeline.Window, service string) availability {
+func (d *dashboard) availability(ctx context.Context, window timeline.Window, service string, now time.Time) availability {
 	a := availability{Window: window}
 	for _, w := range timeline.Windows {
 		a.Choices = append(a.Choices, choice{w.Title, pageURL(service, w), w == window})
 	}
 	var all satl.Availability
-	if err := d.get(ctx, "/satl/v1/availability?"+pastQuery(window, service), &all); err != nil {
+	if err := d.get(ctx, "/satl/v1/availability?"+pastQuery(window, service, now), &all); err != nil {
 		a.Warnings = []string{err.Error()}
 		return a
 	}
 	a.Warnings, a.lines = all.Warnings, make(map[string]*timeline.Line, len(all.Services))
-	grid := window.Grid(all.At.Local())
+	now = all.At.In(now.Location())
+	grid := window.Grid(now)
 	for _, s := range all.Services {
 		a.lines[s.ID] = new(grid.Draw(s))
+		if service != "" {
+			a.Events = eventsOf(s, now)
+		}
 	}
 	return a
 }
@@ -88,9 +129,10 @@ func (a availability) lineOf(s satl.Diagnosis) *timeline.Line {
 	return line
 }
 
-// pastQuery returns the query for the incidents or the availability of a service, or for "" of all.
-func pastQuery(w timeline.Window, service string) string {
-	query := url.Values{"since": {w.Length.String()}}
+// pastQuery returns the query for the incidents or the availability of a service, or for "" of all. The daemon's
+// warnings give their times in the zone of the query.
+func pastQuery(w timeline.Window, service string, now time.Time) string {
+	query := url.Values{"since": {now.Add(-w.Length).Format(time.RFC3339Nano)}}
 	if service != "" {
 		query.Set("service", service)
 	}

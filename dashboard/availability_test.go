@@ -34,7 +34,9 @@ func TestAvailability(t *testing.T) {
 	if strings.Count(page, " %<") != 1 || strings.Contains(page, "0/0") {
 		t.Errorf("a job or a migration is shown like a server:\n%s", page)
 	}
-	reads(t, d.page(t, "/service?name=web", "", http.StatusOK), "*:83->80/tcp", "Availability", "99.75 %", "As a list", "down 9 s, up 29 min 51 s", "revision 4")
+	all := d.answers["/satl/v1/availability"].(satl.Availability)
+	d.answers["/satl/v1/availability"] = satl.Availability{At: now, Services: all.Services[:1]}
+	reads(t, d.page(t, "/service?name=web", "", http.StatusOK), "*:83->80/tcp", "Availability", "99.75 %", "deploy (revision 4, completed) May 1 12:00:00 UTC", "down 9 s May 1 11:59:51 UTC until now")
 
 	d.answers["/satl/v1/availability"] = errors.New("busy")
 	reads(t, d.page(t, "/", "", http.StatusOK), "Incomplete busy", "web healthy 2/2")
@@ -53,7 +55,7 @@ func TestOnlyIdleServices(t *testing.T) {
 func TestWindows(t *testing.T) {
 	d := newDaemon(broken(satl.Problem{Cause: "crashes"}))
 	var asked []string
-	h := New(Config{API: InProcess(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	h := New(Config{Zone: time.UTC, API: InProcess(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Has("since") {
 			asked = append(asked, r.URL.RawQuery)
 		}
@@ -63,9 +65,25 @@ func TestWindows(t *testing.T) {
 	for path, link := range map[string]string{"/?last=7d": `href="service?last=7d&amp;name=web"`, "/service?name=web&last=7d": `href="./?last=7d"`} {
 		asked = nil
 		page := get(h, path, "").Body.String()
-		if !strings.Contains(page, link) || len(asked) != 2 || !strings.HasSuffix(asked[0], "since=168h0m0s") || asked[1] != asked[0] {
+		if !strings.Contains(page, link) || len(asked) != 2 || !strings.HasSuffix(asked[0], "since=2026-04-24T12%3A00%3A00Z") || asked[1] != asked[0] {
 			t.Errorf("%s asks for %q, or lacks %s:\n%s", path, asked, link, page)
 		}
 	}
 	reads(t, d.page(t, "/?last=<b>", "", http.StatusBadRequest), `is "<b>": want one of 1h, 24h, 7d, 30d`)
+}
+
+func TestJobsThatRunAreCountedApart(t *testing.T) {
+	web := satl.Diagnosis{ID: "web", Name: "web", State: satl.Healthy, Serving: 1, Desired: 1}
+	for _, state := range []satl.State{satl.Updating, satl.Healthy} {
+		job := satl.Diagnosis{ID: "id", Name: "backup", State: state, Job: true}
+		page := newDaemon(job, web).page(t, "/", "", http.StatusOK)
+		reads(t, page, "1 of 1 service healthy 1 healthy 1 job running", "1 of 1 healthy", "backup running job")
+		if strings.Contains(page, "updating") || !strings.Contains(page, `<h1 class="healthy"`) {
+			t.Errorf("a run that is %s looks like a rollout:\n%s", state, page)
+		}
+		reads(t, newDaemon(job).page(t, "/", "", http.StatusOK), "Only jobs are running")
+	}
+	failed := broken(satl.Problem{Cause: "crashes"})
+	failed.Job = true
+	reads(t, newDaemon(failed, web).page(t, "/", "", http.StatusOK), "1 of 2 services healthy 1 down")
 }

@@ -8,6 +8,7 @@ package dashboard
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"embed"
 	"errors"
@@ -44,6 +45,8 @@ type Config struct {
 	Token string
 	// Hosts are the names under which it may be read on loopback, besides localhost and IP addresses.
 	Hosts []string
+	// Zone is the time zone of all times on the pages. It is the local one by default.
+	Zone *time.Location
 }
 
 type dashboard struct {
@@ -55,6 +58,7 @@ type dashboard struct {
 
 // New returns the handler of a dashboard.
 func New(cfg Config) http.Handler {
+	cfg.Zone = cmp.Or(cfg.Zone, time.Local)
 	d := &dashboard{Config: cfg}
 	mux := http.NewServeMux()
 	mux.HandleFunc("/{$}", func(w http.ResponseWriter, r *http.Request) { d.serve(w, r, "", d.overview) })

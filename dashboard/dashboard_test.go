@@ -76,7 +76,7 @@ func get(h http.Handler, path, password string) *httptest.ResponseRecorder {
 // page returns a page of a new dashboard.
 func (d *daemon) page(t *testing.T, path, password string, status int) string {
 	t.Helper()
-	w := get(New(Config{API: InProcess(d), Password: password}), path, password)
+	w := get(New(Config{API: InProcess(d), Password: password, Zone: time.UTC}), path, password)
 	if w.Code != status {
 		t.Fatalf("%s: status %d, want %d\n%s", path, w.Code, status, w.Body)
 	}
@@ -114,7 +114,7 @@ func TestOverview(t *testing.T) {
 		satl.Diagnosis{Name: "cart", Stack: "shop", State: satl.Updating, Summary: "rolling out", Rollout: &satl.Rollout{State: swarm.UpdateStateUpdating}},
 		rolledBack("recent", time.Minute), rolledBack("old", time.Hour),
 	).page(t, "/", "pw", http.StatusOK)
-	reads(t, page, "2 of 4 services healthy", "Problems web down for 3 min · 0/2 serving nothing listens on 8080 refused x 3 Try Run satl health",
+	reads(t, page, "2 of 4 services healthy", "Problems web down for 3 min (since May 1 11:57:00 UTC ) · 0/2 serving nothing listens on 8080 refused x 3 Try Run satl health",
 		"Rollouts cart updating", "rolling out", "recent was rolled back", "Services", "shop 2 of 3 healthy", "Without a stack 0 of 1", "Nodes", "node1 ready")
 	if strings.Contains(page, "old was rolled back") {
 		t.Error("the overview shows a failure of an hour ago")
@@ -179,8 +179,8 @@ func TestServicePage(t *testing.T) {
 		Points: []satl.Point{{At: start}, {Passed: 999, Failed: 1, Latency: 4 * time.Millisecond}, {}, {Failed: 2, Latency: 2 * time.Millisecond, Usage: &satl.Usage{CPU: 0.25, Memory: 3 << 20}}},
 	}
 	page := d.page(t, "/service?name=web", "pw", http.StatusOK)
-	reads(t, page, "web down for 3 min crashes", "0 of 2", "999 passed 3 failed", "node2 does not answer",
-		"latency 2.0 ms peak 4.0 ms", "CPU 25.0 %", "Memory 3 MiB", "web.2 not serving", "failed 0 s ago, in 1.0 ms HTTP 503", "web.1 serving")
+	reads(t, page, "web down for 3 min (since May 1 11:57:00 UTC ) crashes", "0 of 2", "999 probes passed 3 probes failed", "When probes failed", "0 passed, 2 failed", "node2 does not answer",
+		"latency 2.0 ms peak 4.0 ms", "CPU 25.0 %", "Memory 3 MiB", "web.2 not serving", "failed 0 s ago ( May 1 12:00:00 UTC ), in 1.0 ms HTTP 503", "web.1 serving")
 	for what, want := range map[string]string{"the one failure": `x="1.1" y="52" width=".8" height="12"`, "the gap": `d="M1 9L2 9M3 54L4 54"`} {
 		if !strings.Contains(page, want) {
 			t.Errorf("%s is not drawn: no %s in\n%s", what, want, page)
@@ -244,7 +244,7 @@ func TestRevisions(t *testing.T) {
 		},
 	}
 	page := d.page(t, "/service?name=web", "pw", http.StatusOK)
-	reads(t, page, "Revision 2", "Revision 2 app:2 5 min ago · completed, stable · 3 running command, labels +", "Revision 1 app:1 failed · 0 running")
+	reads(t, page, "Revision 2", "Revision 2 app:2 5 min ago ( May 1 11:55:00 UTC ) · completed, stable · 3 running command, labels +", "Revision 1 app:1 failed · 0 running")
 	if strings.Contains(page, "SECRET") || strings.Contains(page, "+<b>") || strings.Contains(page, "271") {
 		t.Errorf("the page has a value, markup or a version:\n%s", page)
 	}

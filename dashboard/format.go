@@ -45,29 +45,6 @@ func spans(text string) []string {
 	return strings.Split(code.ReplaceAllString(escape.Line(text), "`$1$2`"), "`")
 }
 
-// moment is a time as seen from the daemon's clock, which may differ from that of the client and the browser.
-type moment struct{ at, now time.Time }
-
-// Known reports whether the moment is more than the time of the request, which stands for an unknown one.
-func (m moment) Known() bool { return !m.at.Equal(m.now) }
-
-// Age returns the time since then, in one or two units.
-func (m moment) Age() string {
-	switch s := int(max(m.now.Sub(m.at), 0).Seconds()); {
-	case s < 60:
-		return fmt.Sprintf("%d s", s)
-	case s < 3600:
-		return fmt.Sprintf("%d min", s/60)
-	case s < 48*3600:
-		return fmt.Sprintf("%d h %d min", s/3600, s/60%60)
-	default:
-		return fmt.Sprintf("%d days", s/(24*3600))
-	}
-}
-
-// Exact returns the time in RFC 3339.
-func (m moment) Exact() string { return m.at.UTC().Format(time.RFC3339) }
-
 // took formats the duration of a probe.
 func took(d time.Duration) string {
 	if d < time.Second {

@@ -4,6 +4,7 @@ package dashboard
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +18,7 @@ type hour struct {
 	Steps          int
 	Passed, Failed uint64
 	Bars           []bar
+	Failures       []string // the titles of the bars with some, newest first
 	Charts         []chart
 	Missing        []string
 }
@@ -33,6 +35,7 @@ func (b bar) Top() int { return 48 - b.Up }
 
 type chart struct {
 	Name, Last, Peak string // Last is empty without any value
+	PeakAt           moment
 	Line, Area       string // SVG paths
 }
 
@@ -45,8 +48,11 @@ func hourOf(h satl.History, now time.Time) hour {
 	for x, p := range h.Points {
 		if all := p.Passed + p.Failed; all > 0 {
 			out.Passed, out.Failed = out.Passed+p.Passed, out.Failed+p.Failed
-			title := fmt.Sprintf("%s ago: %d passed, %d failed", moment{p.At, now}.Age(), p.Passed, p.Failed)
+			title := fmt.Sprintf("%s: %d passed, %d failed", moment{p.At, now}.Minute(), p.Passed, p.Failed)
 			out.Bars = append(out.Bars, bar{x, barHeight(p.Passed, all), barHeight(p.Failed, all), title})
+			if p.Failed > 0 {
+				out.Failures = slices.Insert(out.Failures, 0, title)
+			}
 			latency[x] = float64(p.Latency)
 		}
 		if p.Usage != nil {
@@ -54,9 +60,9 @@ func hourOf(h satl.History, now time.Time) hour {
 		}
 	}
 	out.Charts = []chart{
-		latency.chart("Probe latency", out.Steps, func(v float64) string { return took(time.Duration(v)) }),
-		cpu.chart("CPU", out.Steps, func(v float64) string { return fmt.Sprintf("%.1f %% of a core", 100*v) }),
-		memory.chart("Memory", out.Steps, func(v float64) string {
+		latency.chart("Probe latency", h.Points, now, func(v float64) string { return took(time.Duration(v)) }),
+		cpu.chart("CPU", h.Points, now, func(v float64) string { return fmt.Sprintf("%.1f %% of a core", 100*v) }),
+		memory.chart("Memory", h.Points, now, func(v float64) string {
 			return units.CustomSize("%.4g %s", v, 1024, []string{"B", "KiB", "MiB", "GiB", "TiB"})
 		}),
 	}
@@ -75,19 +81,22 @@ func barHeight(n, all uint64) int {
 type series map[int]float64
 
 // chart draws a series from zero to its peak. A step without a value is a gap.
-func (s series) chart(name string, steps int, format func(float64) string) chart {
+func (s series) chart(name string, points []satl.Point, now time.Time, format func(float64) string) chart {
 	var peak float64
 	for _, v := range s {
 		peak = max(peak, v)
 	}
 	c := chart{Name: name, Peak: format(peak)}
 	var line, area strings.Builder
-	for x := range steps {
+	for x, p := range points {
 		v, ok := s[x]
 		if !ok {
 			continue
 		}
 		c.Last = format(v)
+		if v == peak {
+			c.PeakAt = moment{p.At, now}
+		}
 		y := 99.0
 		if peak > 0 {
 			y -= 90 * v / peak

@@ -100,6 +100,10 @@ func TestOpenPagesHaveNoTextOfTasks(t *testing.T) {
 	daemons["summary of a job"] = newDaemon(satl.Diagnosis{
 		ID: "id", Job: true, State: satl.Updating, Summary: printed, Rollout: &satl.Rollout{State: swarm.UpdateStateRollbackStarted, Message: printed},
 	})
+	failure := &satl.Problem{Kind: satl.StartFails, Cause: "needs " + printed}
+	daemons["summary after a rollback"] = newDaemon(satl.Diagnosis{
+		ID: "id", State: satl.Healthy, Summary: "undone: " + failure.Cause, LastFailure: failure, Rollout: &satl.Rollout{State: swarm.UpdateStateRollbackCompleted, Completed: now},
+	})
 	for name, d := range daemons {
 		for _, path := range pages {
 			if page := d.page(t, path, "", http.StatusOK); strings.Contains(page, printed) {

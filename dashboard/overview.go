@@ -30,7 +30,8 @@ type overview struct {
 	Node               string
 	Alerts, Warnings   []string // about the cluster
 	Total              int
-	Active, Healthy    int                 // without the idle services
+	Active, Healthy    int // without the idle services, and the jobs that run
+	RunningJobs        int
 	Counts             []count[satl.State] // the worst first
 	Idle               []count[satl.Idle]
 	Availability       availability
@@ -72,14 +73,15 @@ type card struct {
 // stack has the services of a stack, the worst first. Those without a stack have one without a name.
 type stack struct {
 	Name            string
-	Active, Healthy int // without the idle services
+	Active, Healthy int // without the idle services, and the jobs that run
 	Services        []row
 }
 
 // node is a row of the table of nodes.
 type node struct {
 	satl.NodeStatus
-	Look satl.State // the state of a service whose colour and shape it gets
+	Look  satl.State // the state of a service whose colour and shape it gets
+	Heard *moment    // since when its state is not known; may be nil
 }
 
 func (d *dashboard) overview(ctx context.Context, window timeline.Window) (page, error) {
@@ -90,9 +92,9 @@ func (d *dashboard) overview(ctx context.Context, window timeline.Window) (page,
 	o := overview{Node: status.Node, Alerts: status.Problems, Warnings: status.Warnings, Total: len(status.Services)}
 	o.Availability.Window = window
 	if !status.Local {
-		o.Availability, o.Incidents = d.availability(ctx, window, ""), d.incidents(ctx, window, "")
+		o.Availability, o.Incidents = d.availability(ctx, window, "", status.At), d.incidents(ctx, window, "", status.At)
 	}
-	o.Stacks = stacksOf(status.Services, o.Availability)
+	o.Stacks = stacksOf(status.Services, o.Availability, status.At)
 	explain := func(to *cards, s satl.Diagnosis) {
 		if len(to.Shown) == mostCards {
 			to.More++
@@ -107,15 +109,19 @@ func (d *dashboard) overview(ctx context.Context, window timeline.Window) (page,
 	}
 	counts, idle := make(map[satl.State]int), make(map[satl.Idle]int)
 	for _, s := range status.Services {
-		if s.Idle != "" {
+		switch {
+		case s.Idle != "":
 			idle[s.Idle]++
-		} else {
+		case jobRuns(s):
+			o.RunningJobs++
+		default:
 			counts[s.State]++
 			o.Active++
 		}
 		switch r := s.Rollout.Decoded(); {
 		case s.State.Broken():
 			explain(&o.Problems, s)
+		case jobRuns(s) && s.Problem == nil && !r.Active(): // a run is no rollout
 		case s.State == satl.Updating,
 			r.Phase == rolloutstate.RolledBack && status.At.Sub(r.CompletedAt) < recentRollback:
 			explain(&o.Rollouts, s)
@@ -124,7 +130,7 @@ func (d *dashboard) overview(ctx context.Context, window timeline.Window) (page,
 	o.Healthy, o.Counts = counts[satl.Healthy], countsOf(counts, satl.States...)
 	o.Idle = countsOf(idle, satl.IdleFinished, satl.IdleExited, satl.IdleScheduled, satl.IdleStopped)
 	for _, n := range status.Nodes {
-		o.Nodes = append(o.Nodes, node{n, lookOf(n)})
+		o.Nodes = append(o.Nodes, nodeOf(n, status))
 	}
 	return o, nil
 }
@@ -146,6 +152,9 @@ func (o overview) Title() string {
 	for _, c := range o.Counts {
 		parts = append(parts, fmt.Sprint(c.N, " ", c.State))
 	}
+	if o.RunningJobs > 0 {
+		parts = append(parts, fmt.Sprint(o.RunningJobs, " ", lookRunning))
+	}
 	for _, c := range o.Idle {
 		parts = append(parts, fmt.Sprint(c.N, " ", c.State))
 	}
@@ -153,15 +162,15 @@ func (o overview) Title() string {
 }
 
 // stacksOf returns the stacks by name, and then the other services.
-func stacksOf(services []satl.Diagnosis, a availability) (stacks []stack) {
+func stacksOf(services []satl.Diagnosis, a availability, now time.Time) (stacks []stack) {
 	byName := make(map[string]stack)
 	for _, s := range services {
 		st := byName[s.Stack]
-		st.Name, st.Services = s.Stack, append(st.Services, rowOf(s, a))
-		if s.Idle == "" {
+		st.Name, st.Services = s.Stack, append(st.Services, rowOf(s, a, now))
+		if s.Idle == "" && !jobRuns(s) {
 			st.Active++
 		}
-		if s.Idle == "" && s.State == satl.Healthy {
+		if lookOfService(s) == look(satl.Healthy) {
 			st.Healthy++
 		}
 		byName[s.Stack] = st
@@ -175,12 +184,21 @@ func stacksOf(services []satl.Diagnosis, a availability) (stacks []stack) {
 	return stacks
 }
 
-func lookOf(n satl.NodeStatus) satl.State {
-	switch n.State {
-	case swarm.NodeStateReady:
-		return satl.Healthy
-	case swarm.NodeStateDown:
-		return satl.Down
+func nodeOf(n satl.NodeStatus, s satl.Status) node {
+	switch {
+	case n.State == swarm.NodeStateDown:
+		return node{NodeStatus: n, Look: satl.Down}
+	case !s.Leaderless.IsZero() && !answers(n, s): // only a leader notices that a node is gone
+		n.State = swarm.NodeStateUnknown
+		return node{n, satl.Degraded, &moment{s.Leaderless, s.At}}
+	case n.State != swarm.NodeStateReady, n.Problem != "":
+		return node{NodeStatus: n, Look: satl.Degraded}
 	}
-	return satl.Degraded
+	return node{NodeStatus: n, Look: satl.Healthy}
+}
+
+// answers reports whether a node is certainly the one that has sent a status. Hostnames need not be unique.
+func answers(n satl.NodeStatus, s satl.Status) bool {
+	namesake := func(other satl.NodeStatus) bool { return other.Name == n.Name && other.ID != n.ID }
+	return n.Name == s.Node && !slices.ContainsFunc(s.Nodes, namesake)
 }

@@ -139,16 +139,36 @@ func (q quoter) diagnosis(s satl.Diagnosis, now time.Time) diagnosis {
 	for _, n := range s.Notes {
 		shown.Notes = append(shown.Notes, q.note(n, s.Also, now))
 	}
-	if s.Problem != nil {
-		shown.Summary = strings.Replace(shown.Summary, s.Problem.Cause, shown.Problem.Cause, 1)
-	} else if s.LastFailure != nil {
-		shown.Summary = strings.Replace(shown.Summary, s.LastFailure.Cause, shown.LastFailure.Cause, 1)
-	}
-	if r := s.Rollout; r != nil && r.Message != "" {
-		shown.Summary = strings.Replace(shown.Summary, r.Message, q.rollout(r.State, r.Message), 1)
-	}
+	shown.Summary = q.summary(s, shown)
 	return shown
 }
+
+// summary returns the daemon's summary, unless a text that it may contain has been masked or hidden. It then has only
+// the most important of these texts.
+func (q quoter) summary(s satl.Diagnosis, shown diagnosis) string {
+	var message string
+	intact := sameCause(s.Problem, shown.Problem) && (s.Problem != nil || sameCause(s.LastFailure, shown.LastFailure))
+	if r := s.Rollout; r != nil && r.Message != "" {
+		message = q.rollout(r.State, r.Message)
+		intact = intact && message == r.Message
+	}
+	switch r := s.Rollout.Decoded(); {
+	case intact:
+		return s.Summary
+	case s.Problem != nil:
+		return shown.Problem.Cause
+	case s.Canaries != nil && !r.HeldByJob() && !r.Paused(): // it only counts them
+		return s.Summary
+	case s.State.Settled() && r.Trigger == rolloutstate.Automatic && s.LastFailure != nil:
+		return "the last update was rolled back: " + shown.LastFailure.Cause
+	case r.Active(), r.Paused(), s.Job && message != "":
+		return message
+	}
+	return string(lookOfService(s))
+}
+
+// sameCause reports whether a problem, which may be nil, is shown with its cause as it is.
+func sameCause(p *satl.Problem, shown *problem) bool { return p == nil || p.Cause == shown.Cause }
 
 // note returns a note as it may be shown. Two kinds repeat the cause of a problem; other may be nil.
 func (q quoter) note(n satl.Note, other *satl.Problem, now time.Time) satl.Note {

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"time"
 
 	"satld/api/satl"
 	"satld/dashboard/internal/timeline"
@@ -24,23 +25,33 @@ type row struct {
 	Line          *timeline.Line // may be nil
 }
 
-// look is the word for how a service is, and the class with its colour and shape: a satl.State or a satl.Idle.
+// look is the word for how a service is, and the class with its colour and shape: a satl.State, a satl.Idle or lookRunning.
 type look string
 
-func lookOfService(s satl.Diagnosis) look { return cmp.Or(look(s.Idle), look(s.State)) }
+const lookRunning look = "running"
 
-func rowOf(s satl.Diagnosis, a availability) row {
+// jobRuns reports whether a service is a job during a run that has not failed. It is neither healthy nor being updated.
+func jobRuns(s satl.Diagnosis) bool { return s.Job && s.Idle == "" && !s.State.Broken() }
+
+func lookOfService(s satl.Diagnosis) look {
+	if jobRuns(s) {
+		return lookRunning
+	}
+	return cmp.Or(look(s.Idle), look(s.State))
+}
+
+func rowOf(s satl.Diagnosis, a availability, now time.Time) row {
 	r := row{ID: s.ID, Name: s.Name, URL: pageURL(s.Name, a.Window), Look: lookOfService(s), Line: a.lineOf(s)}
 	switch {
 	case s.Idle != "":
 		r.Status = string(s.Idle)
 	case s.Job:
-		r.Status = string(s.State) + " job"
+		r.Status = string(r.Look) + " job"
 	default:
 		r.Status = fmt.Sprintf("%s %d/%d", s.State, s.ServingReplicas(), s.Desired)
 	}
 	if s.Idle != "" && !s.NextRun.IsZero() {
-		r.Status += " · next run " + s.NextRun.Local().Format("Jan 2 15:04 MST")
+		r.Status += " · next run " + moment{s.NextRun, now}.Minute()
 	}
 	if n := len(s.Notes); n == 1 {
 		r.Status += " · 1 note"

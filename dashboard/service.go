@@ -30,6 +30,7 @@ type service struct {
 	Overview    string   // its address
 	Service     diagnosis
 	Look        look
+	NextRun     *moment // may be nil
 	Budget      satl.Budget
 	Probed      bool
 	FailingOpen bool
@@ -124,9 +125,12 @@ func (d *dashboard) service(ctx context.Context, name string, window timeline.Wi
 		return nil, err
 	}
 	p.VersionsErr = d.get(ctx, path+"/versions", &versions)
-	p.Availability, p.Incidents = d.availability(ctx, window, s.Name), d.incidents(ctx, window, s.Name)
+	p.Availability, p.Incidents = d.availability(ctx, window, s.Name, now), d.incidents(ctx, window, s.Name, now)
 	p.Line = p.Availability.lineOf(s)
 
+	if !s.NextRun.IsZero() {
+		p.NextRun = &moment{s.NextRun, now}
+	}
 	p.Hour = hourOf(history, now)
 	p.Budget, p.Probed, p.FailingOpen = health.Budget, health.Probed, health.FailingOpen
 	slices.SortStableFunc(health.Tasks, func(a, b satl.TaskHealth) int {

@@ -62,6 +62,9 @@ function morph(node, next) {
  * @param {Element} root
  */
 function applyFilter(root) {
+  const unmatched = root.querySelector("#unmatched");
+  filter.hidden = !unmatched;
+  if (!unmatched) return; // only the overview has a filter
   const words = filter.value.toLowerCase().split(/\s+/);
   /** @param {Element} group */
   const empty = (group) => !group.querySelector("[data-words]:not([hidden])");
@@ -70,9 +73,18 @@ function applyFilter(root) {
     item.toggleAttribute("hidden", !words.every((word) => text.includes(word)));
   }
   for (const group of root.querySelectorAll("[data-group]")) group.toggleAttribute("hidden", empty(group));
-  const unmatched = root.querySelector("#unmatched");
-  unmatched?.toggleAttribute("hidden", !empty(root));
-  filter.hidden = !unmatched;
+  unmatched.toggleAttribute("hidden", !empty(root));
+}
+
+// The filter is kept in the fragment of the address, which Back, a reload and a bookmark restore.
+function restoreFilter() {
+  filter.value = new URLSearchParams(location.hash.slice(1)).get("filter") ?? "";
+  applyFilter(page);
+}
+
+function saveFilter() {
+  applyFilter(page);
+  history.replaceState(null, "", `#${filter.value && new URLSearchParams({ filter: filter.value })}`);
 }
 
 /** @param {Document} doc */
@@ -120,7 +132,12 @@ async function tick() {
   showAge();
 }
 
-filter.addEventListener("input", () => applyFilter(page));
+filter.addEventListener("input", saveFilter);
+window.addEventListener("hashchange", restoreFilter);
+page.addEventListener("click", ({ target }) => {
+  const link = target instanceof Element && target.closest("a");
+  if (link) link.hash = location.hash; // for another period, and for the way back from a service
+});
 document.addEventListener("keydown", (event) => {
   if (event.key === "/" && event.target !== filter && !filter.hidden && !event.ctrlKey && !event.metaKey) {
     event.preventDefault();
@@ -128,6 +145,6 @@ document.addEventListener("keydown", (event) => {
   }
 });
 document.addEventListener("visibilitychange", tick);
-applyFilter(page);
+restoreFilter();
 showAge();
 setInterval(tick, interval);

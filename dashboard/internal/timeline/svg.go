@@ -22,7 +22,7 @@ func (l Line) SVG() template.HTML {
 		path(r.Level.Class(), r.Path(), r.Title)
 	}
 	for _, m := range l.Marks {
-		path(m.Class(), m.Path(), strings.Join(m.Titles, "\n"))
+		path(m.Result.Class(), m.Path(), strings.Join(m.Titles, "\n"))
 	}
 	b.WriteString("</svg>")
 	return template.HTML(b.String()) //nolint:gosec // its texts are escaped
@@ -37,18 +37,11 @@ func (r Run) Path() string {
 	return fmt.Sprintf("M%d %dH%d", r.From, middle[r.Level], r.To)
 }
 
-// Path returns the mark as a path of SVG: a cross if a deploy has failed, and else a triangle.
+// Path returns the mark as a path of SVG: a cross if a deploy has failed, and else a triangle. The style sheet
+// fills only that of a completed one.
 func (m Mark) Path() string {
-	if m.Failed {
+	if m.Result == Failed {
 		return fmt.Sprintf("M%d 26m-.075 0l.9 6m0-6l-.9 6", m.Bar)
 	}
 	return fmt.Sprintf("M%d.375 26l.5 6h-1z", m.Bar)
-}
-
-// Class returns the kind of the mark as a class of CSS.
-func (m Mark) Class() string {
-	if m.Failed {
-		return "failed"
-	}
-	return "deploy"
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"satld/api/satl"
 )
 
 // Level is what a bar shows.
@@ -32,6 +34,10 @@ func (l Level) Class() string { return [...]string{"down", "degraded", "up", "id
 
 // tally is how long a service was at each level.
 type tally [levels]time.Duration
+
+func tallyOf(p satl.Period) tally {
+	return tally{Up: p.Up, Degraded: p.Degraded, Down: p.Down, Idle: p.Idle}
+}
 
 func (t *tally) add(other tally) {
 	for l, d := range other {
@@ -80,7 +86,7 @@ func (t tally) percent() string {
 // trouble returns the worst that has happened and for how long, or "".
 func (t tally) trouble() string {
 	if l := t.level(); l <= Degraded {
-		return l.String() + " " + length(t[l])
+		return l.String() + " " + Length(t[l])
 	}
 	return ""
 }
@@ -90,14 +96,14 @@ func (t tally) String() string {
 	var parts []string
 	for l, d := range t {
 		if d > 0 {
-			parts = append(parts, Level(l).String()+" "+length(d))
+			parts = append(parts, Level(l).String()+" "+Length(d))
 		}
 	}
 	return strings.Join(parts, ", ")
 }
 
-// length returns a time in one or two units. It is at least a second.
-func length(d time.Duration) string {
+// Length returns a time in one or two units. It is at least a second.
+func Length(d time.Duration) string {
 	s := max(int(d.Round(time.Second)/time.Second), 1)
 	two := func(n int, unit string, rest int, small string) string {
 		if rest == 0 {

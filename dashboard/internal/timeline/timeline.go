@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package timeline turns the periods of a service into a line of bars and a percentage.
+// Package timeline turns the periods of a service into a line of bars, a percentage and a list of events.
 //
 // Rules: docs/reference/dashboard.md.
 package timeline
 
 import (
-	"fmt"
 	"math"
 	"time"
 
@@ -29,13 +28,6 @@ type Run struct {
 	Level    Level
 	From, To int
 	Title    string
-}
-
-// Mark stands for the deploys during one bar.
-type Mark struct {
-	Bar    int
-	Failed bool // one of them has
-	Titles []string
 }
 
 // Grid is the bars of a window at one time. All lines of a page share it.
@@ -104,7 +96,7 @@ func (g Grid) tallies(periods []satl.Period) []tally {
 		return bars
 	}
 	for _, p := range periods {
-		whole := tally{Up: p.Up, Degraded: p.Degraded, Down: p.Down, Idle: p.Idle}
+		whole := tallyOf(p)
 		for i := g.bar(p.Start); i <= g.bar(p.End); i++ {
 			part := g.overlap(i, p.Start, p.End)
 			for l, d := range whole {
@@ -127,21 +119,4 @@ func (g Grid) tallies(periods []satl.Period) []tally {
 func (g Grid) overlap(bar int, start, end time.Time) time.Duration {
 	start = loop.Later(start, g.edges[bar])
 	return min(end.Sub(start), g.edges[bar+1].Sub(start))
-}
-
-func (g Grid) marks(deploys []satl.DeployMark) (marks []Mark) {
-	for _, d := range deploys {
-		if bar := g.bar(d.At); len(marks) == 0 || marks[len(marks)-1].Bar != bar {
-			marks = append(marks, Mark{Bar: bar})
-		}
-		what := "deploy"
-		if d.Rollback {
-			what = "rollback"
-		}
-		m := &marks[len(marks)-1]
-		m.Failed = m.Failed || d.Outcome == satl.OutcomeFailed
-		at := d.At.In(g.edges[0].Location()).Format(timeLayout + " MST")
-		m.Titles = append(m.Titles, fmt.Sprintf("%s: %s (revision %d, %s)", at, what, d.Revision, d.Outcome))
-	}
-	return marks
 }

@@ -96,10 +96,41 @@ func TestMarks(t *testing.T) {
 		{At: now, Revision: 3, Rollback: true, Outcome: satl.OutcomeCompleted},
 	}})
 	want := []Mark{
-		{0, false, []string{"Jan 1 12:10 UTC: deploy (revision 1, completed)"}},
-		{48, true, []string{"Jan 2 12:09 UTC: deploy (revision 2, failed)", "Jan 2 12:10 UTC: rollback (revision 3, completed)"}},
+		{0, Completed, []string{"Jan 1 12:10 UTC: deploy (revision 1, completed)"}},
+		{48, Failed, []string{"Jan 2 12:09 UTC: deploy (revision 2, failed)", "Jan 2 12:10 UTC: rollback (revision 3, completed)"}},
 	}
 	if !reflect.DeepEqual(line.Marks, want) {
 		t.Errorf("got %+v", line.Marks)
+	}
+}
+
+func TestOnlyACompletedDeployLooksGood(t *testing.T) {
+	for outcome, class := range map[satl.Outcome]string{
+		satl.OutcomeCompleted: "deploy", satl.OutcomeFailed: "failed",
+		satl.OutcomeRollingOut: "unfinished", satl.OutcomeHolding: "unfinished", satl.OutcomeSuperseded: "unfinished", "not run": "unfinished",
+	} {
+		line := Default.Grid(now).Draw(satl.Timeline{Deploys: []satl.DeployMark{{At: now, Outcome: satl.OutcomeCompleted}, {At: now, Outcome: outcome}}})
+		if svg := string(line.SVG()); !strings.Contains(svg, `class="`+class+`"`) {
+			t.Errorf("%s is not drawn as %s: %s", outcome, class, svg)
+		}
+	}
+}
+
+func TestEvents(t *testing.T) {
+	const m, s = time.Minute, time.Second
+	line := timelineOf(step{Idle, 5 * m}, step{NoData, 2 * m}, step{Down, 4 * s}, step{Down, 6 * s}, step{Up, 9 * m}, step{Down, 20 * s}, step{Degraded, m})
+	joined := satl.Period{Start: line.Periods[0].Start.Add(-time.Hour), End: line.Periods[0].Start, Up: 58 * m, Down: 2 * m}
+	line.Periods = slices.Insert(line.Periods, 0, joined)
+	line.Deploys = []satl.DeployMark{{At: now.Add(-30 * s), Revision: 2, Outcome: satl.OutcomeFailed}}
+	var got []string
+	for _, e := range Events(line) {
+		got = append(got, e.Start.Format("15:04:05 ")+e.Text)
+	}
+	want := []string{
+		"12:09:00 degraded 1 min", "12:09:30 deploy (revision 2, failed)", "12:08:40 down 20 s", "11:59:30 down 10 s",
+		"11:57:30 no data 2 min", "11:52:30 idle 5 min", "10:52:30 down 2 min in all",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q\nwant %q", got, want)
 	}
 }

@@ -5,6 +5,7 @@ package dashboard
 import (
 	"bufio"
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
@@ -67,10 +69,46 @@ func (b tab) await(what, expression string) {
 	})
 }
 
+// tap touches the middle of an element with a finger.
+func (b tab) tap(selector string) {
+	b.t.Helper()
+	point, err := chromedp.Run(b.ctx, chromedp.Evaluate[input.TouchPoint](fmt.Sprintf(`(element => {
+		element.scrollIntoView({block: "center"})
+		const box = element.getBoundingClientRect()
+		return {x: box.x + box.width / 2, y: box.y + box.height / 2}
+	})(document.querySelector(%q))`, selector)))
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	for _, event := range []input.DispatchTouchEventParams{
+		{Type: "touchStart", TouchPoints: []*input.TouchPoint{&point}}, {Type: "touchEnd", TouchPoints: []*input.TouchPoint{}},
+	} {
+		if _, err := chromedp.Call(b.ctx, input.DispatchTouchEvent, event); err != nil {
+			b.t.Fatal(err)
+		}
+	}
+}
+
+var pictures = flag.String("pictures", "", "save screenshots in this `directory`")
+
+// screenshot saves what the tab shows, if the flag -pictures asks for that.
+func (b tab) screenshot(name string) {
+	b.t.Helper()
+	if *pictures == "" {
+		return
+	}
+	picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	harness.WriteFile(b.t, filepath.Join(*pictures, name+".png"), string(picture))
+}
+
 // satlDashboard runs `satl dashboard` until the test ends, and returns its address.
 func satlDashboard(d *harness.Daemon, args ...string) string {
 	d.T.Helper()
 	cmd := exec.CommandContext(d.T.Context(), filepath.Join(harness.Bin, "satl"), append([]string{"-H", "unix://" + d.Sock, "dashboard"}, args...)...)
+	cmd.Env = append(os.Environ(), "TZ=Asia/Tokyo") // the daemon has another zone
 	var stderr testutil.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.StdoutPipe()
@@ -119,7 +157,7 @@ func TestDashboardInChromium(t *testing.T) {
 	b.await("names stay text", fmt.Sprintf(`text.includes(%q) && text.includes(%q) && %s`, "stack"+hostile, "node"+hostile, staysText))
 
 	b.do(chromedp.KeyEvent(kb.Enter))
-	b.await("the service's page has its history", `document.querySelector(".strip rect.down") && document.querySelector(".line .deploy title")`)
+	b.await("the service's page has its history", `document.querySelector(".strip rect.down") && document.querySelector(".line :is(.deploy, .unfinished, .failed) title")`)
 	b.await("a task is opened and the cause selected", `document.querySelector("#tasks details").open = true,
 		getSelection().selectAllChildren(document.querySelector(".cause")), window.newest = document.querySelector(".probe")`)
 	b.await("another probe arrives", `document.querySelector(".probe") !== window.newest`)
