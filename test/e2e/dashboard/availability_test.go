@@ -67,6 +67,9 @@ func TestAvailabilityInChromium(t *testing.T) {
 	create("shop_api", "--label", "com.docker.stack.namespace=shop", "--restart-delay", "1s", "app:1", "true")
 	b.await("advice keeps the lines of its YAML", `/^services:\n  api:\n    \w/.test(document.querySelector("#problems .advice + pre")?.innerText)`)
 
+	b.do(chromedp.EmulateViewport(1280, 1200))
+	b.screenshot("overview")
+
 	for _, scheme := range []string{"light", "dark"} {
 		media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}
 		if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, media); err != nil {

@@ -35,7 +35,7 @@ func TestHistoryInChromium(t *testing.T) {
 	compose := func(command string) { d.ExpectSatl(0, "", "compose -p shop -f "+file+" "+command) }
 	compose("up")
 	address := satlDashboard(d)
-	b.do(chromedp.Navigate(address))
+	b.do(chromedp.EmulateViewport(1280, 1600), chromedp.Navigate(address))
 	b.shows("shop_web", `share == "100 %"`)
 
 	d.Docker("service", "update", "-d", "--no-resolve-image", "--force", "shop_backup")
@@ -59,12 +59,12 @@ func TestHistoryInChromium(t *testing.T) {
 func TestLostLeaderInChromium(t *testing.T) {
 	harness.Parallel(t)
 	b := openTab(t)
-	s := harness.NewSite(t, 2)
+	s := harness.NewSite(t, 1, "--node-name", "first")
+	s.AddNode("--node-name", "second")
 	s.Join(1, "manager")
 	b.do(chromedp.Navigate(satlDashboard(s.Nodes[0])))
 	b.await("both managers are green", `document.querySelectorAll("#nodes .healthy").length == 2`)
 	s.Nodes[1].Term()
 	defer s.Nodes[1].Start()
 	b.await("the stopped one is not", `text.includes("no leader") && document.querySelectorAll("#nodes .healthy").length == 1`)
-	b.screenshot("leaderless")
 }

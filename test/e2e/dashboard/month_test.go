@@ -108,7 +108,7 @@ func TestMonthInChromium(t *testing.T) {
 		(style => style.fill + style.stroke)(getComputedStyle(document.querySelector(".service " + kind))))).size == 3`)
 	b.screenshot("month")
 	b.do(chromedp.EmulateViewport(320, 1600, chromedp.EmulateTouch))
-	b.await("the overview fits a phone", fitsAPhone)
+	b.await("the overview fits a phone", `document.querySelector("#nodes").scrollIntoView({block: "center"}), `+fitsAPhone)
 	b.screenshot("month-phone")
 
 	b.do(chromedp.KeyEvent("/" + kb.Backspace + "app07"))
@@ -121,7 +121,7 @@ func TestMonthInChromium(t *testing.T) {
 	b.do(chromedp.KeyEvent(kb.Enter))
 	b.await("the keyboard reaches the oldest one", `/deploy \(revision 1, failed\)\s+May 2 12:00:00 JST/.test(text)`)
 
-	b.await("it goes back", `history.back() === undefined`)
+	b.await("it goes back", `!document.querySelector("#availability") || history.back() === undefined`)
 	b.await("Back keeps the filter", `document.querySelector("#services") && `+filtered)
 	b.tap(`.windows a[href$="7d"]`)
 	b.await("so does another period", `text.includes("7 days ago") && `+filtered)
