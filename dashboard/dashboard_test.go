@@ -24,6 +24,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/internal/model/remedy"
 )
 
 var now = time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
@@ -126,8 +127,9 @@ func TestOverview(t *testing.T) {
 }
 
 func TestAdviceHasLinesOfYAML(t *testing.T) {
+	edit := &remedy.Edit{Service: "web", Set: []remedy.Entry{{Path: []string{"healthcheck", "test"}, Value: `"<b>"`}}}
 	d := newDaemon(satl.Diagnosis{ID: "id", Name: "web", State: satl.Healthy, Notes: []satl.Note{
-		{Text: "no probe", Advice: "Add one in the Compose file: `services: {web: {healthcheck: {test: \"<b>\"}}}`. Then deploy."},
+		{Text: "no probe", Steps: remedy.Advice{{Text: "Add one", Edit: edit}, {Text: "Then deploy."}}},
 	}})
 	d.answers["/services/id"] = swarm.Service{}
 	const want = `file:</p><pre><span>services:</span><span>  web:</span><span>    healthcheck:</span><span>      test: &#34;&lt;b&gt;&#34;</span></pre><p class="advice">Then deploy.`

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"satld/internal/model/remedy"
 	"satld/internal/util/escape"
 )
 
@@ -25,7 +24,6 @@ var templates = sync.OnceValue(func() *template.Template {
 		"took":     took,
 		"backward": slices.Backward[[]probe],
 		"spans":    spans,
-		"unfold":   remedy.Unfold,
 		"odd":      func(i int) bool { return i%2 == 1 },
 		"last":     func(n int, lines []string) []string { return lines[max(0, len(lines)-n):] },
 	}).ParseFS(files, "templates/*.html"))

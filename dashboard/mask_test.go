@@ -12,6 +12,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/internal/model/remedy"
 	"satld/internal/util/redact"
 )
 
@@ -95,6 +96,10 @@ func TestOpenPagesHaveNoTextOfTasks(t *testing.T) {
 	}
 	for _, kind := range advisedKinds {
 		daemons["advice of "+string(kind)] = newDaemon(broken(satl.Problem{Kind: kind, Cause: "fails", Advice: "Its log asks for " + printed}))
+		typed := satl.Problem{Kind: kind, Cause: "fails", Steps: remedy.Advice{{Text: "Set it", Edit: &remedy.Edit{Service: "web", Flags: []string{"--env-add", printed}}}}}
+		daemons["steps of "+string(kind)] = newDaemon(broken(typed))
+		daemons["steps of a last "+string(kind)] = newDaemon(satl.Diagnosis{ID: "id", State: satl.Healthy, LastFailure: &typed})
+		daemons["steps of another "+string(kind)] = newDaemon(satl.Diagnosis{ID: "id", State: satl.Healthy, Also: &typed, Notes: []satl.Note{{Kind: satl.OtherCause, Steps: typed.Steps}}})
 	}
 	daemons["evidence"] = newDaemon(broken(satl.Problem{Kind: satl.RequiredDown, Cause: "requires db", Evidence: []string{printed}}))
 	daemons["summary of a job"] = newDaemon(satl.Diagnosis{

@@ -12,6 +12,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
+	"satld/internal/model/remedy"
 	"satld/internal/model/rolloutstate"
 )
 
@@ -92,9 +93,10 @@ func unquoted(kind satl.ProblemKind, cause string) string {
 	return cmp.Or(plainCauses[kind], "has a problem of the kind "+string(kind))
 }
 
-// problem is a satl.Problem as it may be shown.
+// problem is a satl.Problem as it may be shown. It copies single fields, so that a new one is hidden until it is added here.
 type problem struct {
-	Cause, Advice      string
+	Cause              string
+	Advice             remedy.Advice
 	TaskID, Task, Node string
 	At                 moment
 	Quote              quote
@@ -106,7 +108,7 @@ func (q quoter) problem(p *satl.Problem, now time.Time) *problem {
 	if p == nil {
 		return nil
 	}
-	shown := &problem{Cause: p.Cause, Advice: p.Advice, TaskID: p.TaskID, Task: p.Task, Node: p.Node, At: moment{p.At, now}, Required: p.Required}
+	shown := &problem{Cause: p.Cause, Advice: p.Try(), TaskID: p.TaskID, Task: p.Task, Node: p.Node, At: moment{p.At, now}, Required: p.Required}
 	if p.Job != "" { // the mask of this service does not fit the job's output
 		shown.Cause = "held back by job " + p.Job
 		return shown
@@ -120,7 +122,7 @@ func (q quoter) problem(p *satl.Problem, now time.Time) *problem {
 	case q.trusted:
 		shown.Cause = q.text(p.Cause)
 	default:
-		shown.Cause, shown.Advice, shown.Quote.Locked = unquoted(p.Kind, p.Cause), "", true
+		shown.Cause, shown.Advice, shown.Quote.Locked = unquoted(p.Kind, p.Cause), nil, true
 	}
 	return shown
 }
@@ -128,16 +130,19 @@ func (q quoter) problem(p *satl.Problem, now time.Time) *problem {
 // diagnosis is a satl.Diagnosis as it may be shown. Its own fields hide those that quote tasks.
 type diagnosis struct {
 	satl.Diagnosis
-	Since                moment
-	Summary              string
-	Problem, LastFailure *problem
-	Notes                []satl.Note
+	Since                      moment
+	Summary                    string
+	Problem, LastFailure, Also *problem
+	Notes                      []note
 }
 
 func (q quoter) diagnosis(s satl.Diagnosis, now time.Time) diagnosis {
-	shown := diagnosis{s, moment{s.Since, now}, s.Summary, q.problem(s.Problem, now), q.problem(s.LastFailure, now), nil}
+	shown := diagnosis{
+		Diagnosis: s, Since: moment{s.Since, now},
+		Problem: q.problem(s.Problem, now), LastFailure: q.problem(s.LastFailure, now), Also: q.problem(s.Also, now),
+	}
 	for _, n := range s.Notes {
-		shown.Notes = append(shown.Notes, q.note(n, s.Also, now))
+		shown.Notes = append(shown.Notes, q.note(n, shown.Also))
 	}
 	shown.Summary = q.summary(s, shown)
 	return shown
@@ -170,16 +175,19 @@ func (q quoter) summary(s satl.Diagnosis, shown diagnosis) string {
 // sameCause reports whether a problem, which may be nil, is shown with its cause as it is.
 func sameCause(p *satl.Problem, shown *problem) bool { return p == nil || p.Cause == shown.Cause }
 
+// note is a satl.Note as it may be shown.
+type note struct {
+	Text   string
+	Advice remedy.Advice
+}
+
 // note returns a note as it may be shown. Two kinds repeat the cause of a problem; other may be nil.
-func (q quoter) note(n satl.Note, other *satl.Problem, now time.Time) satl.Note {
+func (q quoter) note(n satl.Note, other *problem) note {
 	switch {
 	case n.Kind == satl.OtherCause && other != nil:
-		shown := q.problem(other, now)
-		n.Text, n.Advice = "task "+other.Task+" has another problem: "+shown.Cause, shown.Advice
+		return note{"task " + other.Task + " has another problem: " + other.Cause, other.Advice}
 	case n.Kind == satl.Crashes:
-		n.Text = cmp.Or(q.output(n.Text), "it keeps crashing")
-	default:
-		n.Text = q.text(n.Text)
+		return note{cmp.Or(q.output(n.Text), "it keeps crashing"), n.Try()}
 	}
-	return n
+	return note{q.text(n.Text), n.Try()}
 }
