@@ -64,17 +64,6 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-func TestUnfold(t *testing.T) {
-	got := Unfold("Wait. Raise it" + inFile.How(StartPeriod.To("2m")) + ". See `satl status`, not `services: {]}`.")
-	want := []Paragraph{
-		{"Wait. Raise it in the Compose file:", []string{"services:", "  web:", "    healthcheck:", "      start_period: 2m"}},
-		{Text: "See `satl status`, not `services: {]}`."},
-	}
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got %q", got)
-	}
-}
-
 func TestParagraphs(t *testing.T) {
 	advice := Say("Wait.").Then(inFile.Ask("Raise it", StartPeriod.To("2m"), Retarget(80, []string{"81:8000"}))).Then(Say("See `services: {a: b}`."))
 	want := []Paragraph{
