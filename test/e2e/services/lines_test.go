@@ -23,7 +23,7 @@ func TestRefusalsHaveTheirLine(t *testing.T) {
 		ofContainer + "satl.health.htp: /":                                           "did you mean the container label satl.health.http?",
 		ofContainer + "satl.health.tcp: eighty":                                      "services.web.labels: label satl.health.tcp",
 		ofContainer + "satl.health.http: /":                                          "labels:\n        satl.health.http.port: \"8000\"",
-		"    user: a\n    cap_add:\n      - FLY":                                     "unknown capability",
+		"    user: a\n    cap_add:\n      - CAP_FLY":                                 "unknown capability",
 		"    deploy:\n      restart_policy:\n        condition: always":              "Write any, on-failure or none",
 		"    user: a\n    networks:\n      - far\nnetworks: {far: {external: true}}": "satl network create -d overlay --attachable far",
 		"    user: a\n    networks:\n      - back":                                   "To declare back",
