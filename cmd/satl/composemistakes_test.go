@@ -63,7 +63,7 @@ func TestComposeMistakes(t *testing.T) {
 		"-f compose.prod.yaml ps": "name it with -p: prod",
 		"-p prod ps":              "",
 		"-p prod restart -d":      "a restart does not apply the change: use 'satl compose up web'",
-		"-p prod rollback":        "changed no service. To go further back, add --to",
+		"-p prod rollback":        "only records the return to release 2. To go further back, add --to",
 		"-p prod rollback --to 2": "",
 		"-p prod rollback web":    "whole project, and accepts no arguments: for one service, use `satl service rollback prod_web`",
 		"-p prod rollback 2":      "use --to 2",

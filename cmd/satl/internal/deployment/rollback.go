@@ -44,7 +44,8 @@ func (b StackRollback) Run(ctx context.Context, in satl.RollbackStack) error {
 		return err
 	}
 	if in.Release == 0 && len(begun.Restored)+len(begun.Removed)+len(begun.Kept) == 0 {
-		output.PrintLine(b.Docker.Err(), "This command has changed no service. To go further back, add --to with a release from 'satl stack versions %s'.", b.Stack)
+		output.PrintLine(b.Docker.Err(), "No service had to change, so release %s only records the return to release %s. To go further back, add --to with a release from 'satl stack versions %s'.",
+			fmt.Sprint(begun.Release), fmt.Sprint(begun.Returns), b.Stack)
 	}
 	return nil
 }
