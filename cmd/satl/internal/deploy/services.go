@@ -125,9 +125,21 @@ func (p *Plan) spec(s *Service) swarm.ServiceSpec {
 }
 
 // Preview returns what writing an existing service would change now.
-func (p *Plan) Preview(ctx context.Context, s *Service) (preview satl.Preview, err error) {
+func (p *Plan) Preview(ctx context.Context, s *Service) (satl.Preview, error) {
+	return p.preview(ctx, s.ID, p.spec(s))
+}
+
+// Compare is Preview for a service that the deploy has written. It ignores scaling since then, unless that has stopped the service.
+func (p *Plan) Compare(ctx context.Context, s *Service, now swarm.Service) (satl.Preview, error) {
 	spec := p.spec(s)
-	err = p.daemon.Call(ctx, http.MethodPost, "/services/"+s.ID+"/preview", &spec, &preview)
+	if now.Spec.Mode.Replicated != nil && !s.WasStopped(now) {
+		spec.Mode = now.Spec.Mode
+	}
+	return p.preview(ctx, s.ID, spec)
+}
+
+func (p *Plan) preview(ctx context.Context, id string, spec swarm.ServiceSpec) (preview satl.Preview, err error) {
+	err = p.daemon.Call(ctx, http.MethodPost, "/services/"+id+"/preview", &spec, &preview)
 	return preview, err
 }
 

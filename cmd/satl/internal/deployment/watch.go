@@ -227,7 +227,7 @@ func (w *deployWatch) judge(ctx context.Context, s *watched) (err error) {
 	service := s.Seen.Service
 	if service.Version != s.version && !s.Seen.RolledBack() {
 		// An update does not return its version, and scaling raises it too. So compare the specs to detect another deploy.
-		preview, err := w.plan.Preview(ctx, s.planned)
+		preview, err := w.plan.Compare(ctx, s.planned, service)
 		switch {
 		case err != nil && !errdefs.IsInvalidArgument(err):
 			return err
