@@ -80,8 +80,11 @@ func (s Sight) staysBroken(since time.Time) bool {
 	if d == nil || d.Problem == nil || d.Problem.Tentative || s.serves() {
 		return false
 	}
-	if d.Rollout.Active() || s.jobMayEnd() {
-		return false // the leader has the verdict
+	if d.Rollout.Active() {
+		return s.stranded(since) // or else the leader has the verdict
+	}
+	if s.jobMayEnd() {
+		return false
 	}
 	waited := s.Now.Sub(since)
 	switch d.Problem.Kind {
@@ -97,6 +100,18 @@ func (s Sight) staysBroken(since time.Time) bool {
 		return waited >= Patience
 	}
 	return s.Now.Sub(loop.Later(since, d.Since)) >= settleTime
+}
+
+// stranded reports whether a rollout has waited for the node with its data or its address for longer than for any other
+// node. The leader sets no deadline for that, because the old version needs that node too.
+func (s Sight) stranded(since time.Time) bool {
+	if step := s.Diagnosis.Step; s.Diagnosis.Problem.Kind != satl.Placement || step != nil && step.Kind == satl.StepStop {
+		return false
+	}
+	return slices.ContainsFunc(s.Tasks, func(t swarm.Task) bool {
+		unallocated := t.Status.State == swarm.TaskStateNew && t.DesiredState != swarm.TaskStateShutdown && t.DesiredState != swarm.TaskStateRemove
+		return unallocated && s.Now.Sub(loop.Later(since, t.CreatedAt)) >= settleTime+Patience
+	})
 }
 
 // jobMayEnd reports whether a job still makes progress, or will use up its attempts.

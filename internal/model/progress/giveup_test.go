@@ -41,6 +41,9 @@ func TestGiveUpOnOneService(t *testing.T) {
 			s.Service.JobStatus, s.Service.Spec.TaskTemplate.RestartPolicy = &swarm.JobStatus{}, &swarm.RestartPolicy{MaxAttempts: &attempts}
 		}
 	}
+	rollsOut := func(next swarm.TaskState) func(*Sight) {
+		return func(s *Sight) { s.Diagnosis.Rollout, s.Tasks[0].Status.State = &satl.Rollout{State: "updating"}, next }
+	}
 	onTwoNodes := func(s *Sight) { s.Service.Spec.Mode.Global, s.Tasks[0].NodeID = &swarm.GlobalService{}, "other" }
 	for name, c := range map[string]struct {
 		service *Service
@@ -67,6 +70,9 @@ func TestGiveUpOnOneService(t *testing.T) {
 		"no room for some replicas":           {downAt(60, satl.Placement), degraded, true},
 		"overloaded, but serving":             {downAt(600, satl.Overloaded), degraded, false},
 		"a rollout decides":                   {downAt(11, satl.Exits, 1, 6, 11), func(s *Sight) { s.Diagnosis.Rollout = &satl.Rollout{State: "updating"} }, false},
+		"a rollout waits for a lost node":     {downAt(70, satl.Placement), rollsOut("new"), true},
+		"and that node may only reboot":       {downAt(50, satl.Placement), rollsOut("new"), false},
+		"a rollout finds no node":             {downAt(70, satl.Placement), rollsOut("pending"), false},
 		"a job is retried without end":        {downAt(11, satl.Exits, 1, 6, 11), job(0), true},
 		"a job has attempts left":             {downAt(11, satl.Exits, 1, 6, 11), job(5), false},
 		"an older daemon":                     {downAt(11, satl.Exits, 1, 6, 11), func(s *Sight) { s.Diagnosis = nil }, false},
