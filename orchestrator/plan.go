@@ -43,6 +43,7 @@ var planners = []intent.Planner{
 	planRelief,
 	planReplicas,
 	planMoves,
+	rollout.PlanVerdict,
 	awaitReports,
 }
 

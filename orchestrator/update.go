@@ -38,6 +38,9 @@ func StoreUpdate(tx store.Tx, updated *api.Service, kind api.UpdateServiceReques
 	u := update{Snapshot: snapshot.New(v, now), next: updated, back: kind != api.UpdateServiceRequest_NONE}
 	rollout.CarryReplicaID(u.Snapshot, &updated.Spec, u.back)
 	u.history = rollout.Revisions(u.Snapshot)
+	if current := u.history.Current(); current.FailsSoFar() { // it may still recover, unless the update replaces it
+		u.failure, current.Verdict = current.Reason, revision.Verdict{Outcome: revision.RollingOut}
+	}
 	if !specs.Managed(updated) {
 		return u.storeJob(tx, kind)
 	}
@@ -87,7 +90,8 @@ type update struct {
 	*snapshot.Snapshot // before it
 	history            revision.History
 	next               *api.Service
-	back               bool // a rollback
+	back               bool   // a rollback
+	failure            string // why the current revision has failed so far, or ""
 }
 
 // needless reports whether a stack's deploy repeats the spec, and there is nothing to try again. An unchanged spec is Docker's
@@ -270,6 +274,9 @@ func (u update) record() revision.History {
 	before := *u.history.Current()
 	h := u.history.Follow(u.next, u.Now)
 	current := h.Current()
+	if replaced := h.Numbered(before.Number); replaced != current && replaced.Outcome == revision.Superseded && u.failure != "" {
+		replaced.Outcome, replaced.Reason = revision.Failed, u.failure
+	}
 	if current.Outcome == revision.Completed {
 		return h
 	}

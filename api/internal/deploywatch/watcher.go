@@ -6,6 +6,7 @@ package deploywatch
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"time"
@@ -17,8 +18,10 @@ import (
 	"satld/api/internal/managing"
 	"satld/api/satl"
 	"satld/internal/model/deploys"
+	"satld/internal/model/stacks"
 	"satld/internal/store/storewatch"
 	"satld/internal/util/loop"
+	"satld/orchestrator"
 )
 
 // The pause between two looks at a deploy grows with the time for which it has not moved.
@@ -73,6 +76,9 @@ func (w *Watcher) manage(ctx context.Context) {
 				followed[d.ID] = loop.Go(func() { w.follow(ctx, d) })
 			}
 		}
+		if err := w.saveRecoveries(); err != nil && ctx.Err() == nil {
+			w.Log.Warn("cannot record that a release has recovered; retrying", "err", err)
+		}
 		loop.Wait(ctx, created, longestPause)
 	}
 	for _, done := range followed {
@@ -81,6 +87,24 @@ func (w *Watcher) manage(ctx context.Context) {
 }
 
 func (w *Watcher) leads() bool { return w.Cluster.LeaderID() == w.Cluster.NodeID() }
+
+// saveRecoveries stores the releases whose failed services have come to work after their deploy.
+func (w *Watcher) saveRecoveries() error {
+	if !w.leads() {
+		return nil
+	}
+	due := false
+	w.Cluster.Store().View(func(tx store.ReadTx) { due = len(stacks.Recovered(tx, orchestrator.Revisions, time.Now())) > 0 })
+	if !due {
+		return nil
+	}
+	return w.Cluster.Store().Update(func(tx store.Tx) (err error) {
+		for _, s := range stacks.Recovered(tx, orchestrator.Revisions, time.Now()) {
+			err = errors.Join(err, s.Save(tx))
+		}
+		return err
+	})
+}
 
 // running returns the deploys that this node must watch.
 func (w *Watcher) running() (all []*deploys.Deploy) {

@@ -24,7 +24,11 @@ type deploy struct {
 	service, stack string
 	changes        string
 	start, end     time.Time // end is zero while it rolls out
+	provisional    bool      // see revision.Verdict
 }
+
+// mayChange reports whether the outcome of a deploy can change although its service does not.
+func (d deploy) mayChange() bool { return d.runs() || d.provisional }
 
 // newDeploys returns the deploys of a service that began after a time, or whose incident may have to change.
 func (j *journal) newDeploys(tx store.ReadTx, svc *api.Service, d satl.Diagnosis, after time.Time) (all []deploy) {
@@ -32,7 +36,8 @@ func (j *journal) newDeploys(tx store.ReadTx, svc *api.Service, d satl.Diagnosis
 	if last := j.last(key{Service(d.Name), topicDeploy}); last != nil && last.Deploy.ServiceID == d.ID {
 		known = last.Deploy
 	}
-	if !known.runs() && swarmspec.Time(svc.Meta.UpdatedAt).Before(after) {
+	mayRecover := known.Outcome == revision.Failed
+	if !known.runs() && !mayRecover && swarmspec.Time(svc.Meta.UpdatedAt).Before(after) {
 		return nil
 	}
 	history := orchestrator.Revisions(tx, d.ID)
@@ -42,7 +47,7 @@ func (j *journal) newDeploys(tx store.ReadTx, svc *api.Service, d satl.Diagnosis
 		}
 		next := deploy{
 			deployed: deployed{ServiceID: d.ID, Number: r.Number, Rollback: r.Returns != 0, Outcome: r.Outcome},
-			service:  d.Name, stack: d.Stack, changes: strings.Join(r.Changes, ", "), start: r.Created, end: j.now,
+			service:  d.Name, stack: d.Stack, changes: strings.Join(r.Changes, ", "), start: r.Created, end: j.now, provisional: r.Provisional,
 		}
 		if r.Number == 1 {
 			image, _, _ := strings.Cut(objects.ImageOf(r.Spec.Task), "@")
@@ -79,6 +84,9 @@ func (j *journal) recordDeploy(d deploy) {
 		j.add(k, d.start).note(satl.Finding{Cause: d.changes})
 	}
 	e := j.edit(j.latest[k])
+	if !e.open() && d.Outcome != revision.Completed && d.Outcome != revision.Failed {
+		return // it is tried again or was stopped, and keeps its result until it has another
+	}
 	e.Stack, e.Deploy, e.Kind = d.stack, d.deployed, satl.FindingDeploy
 	if d.Outcome == revision.Failed {
 		e.Kind = satl.FindingRollout
@@ -94,11 +102,21 @@ func (j *journal) explainDeploy(f satl.Finding) *entry {
 		if e.key != (key{f.Subject, topicDeploy}) || e.Deploy.Rollback && e.Kind != satl.FindingRollout {
 			continue
 		}
-		explained := f.Problem == satl.RolloutPaused && len(e.Causes) > 1 // that cause repeats the task's
+		// The first cause is what has changed. That of a pause repeats the task's, and a later failure is not the deploy's.
+		explained := len(e.Causes) > 1 && (f.Problem == satl.RolloutPaused || j.hadEnded(i))
 		if !explained && (e.open() || e.Kind == satl.FindingRollout) {
 			j.edit(i).note(satl.Finding{Problem: f.Problem, Cause: f.Cause})
 		}
 		return e
 	}
 	return nil
+}
+
+// hadEnded reports whether an entry had ended before this pass.
+func (j *journal) hadEnded(i int) bool {
+	stored, edited := j.before[i]
+	if !edited {
+		stored = j.entries[i]
+	}
+	return stored != nil && !stored.open()
 }

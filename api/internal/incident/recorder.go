@@ -54,7 +54,7 @@ func (r *Recorder) Record(ctx context.Context, s satl.Status, gap Gap) ([]Sighti
 			if version, known := r.settled[d.ID]; !known || version != svc.Meta.Version.Index {
 				deploys = j.newDeploys(tx, svc, d, after)
 			}
-			if !slices.ContainsFunc(deploys, deploy.runs) {
+			if !slices.ContainsFunc(deploys, deploy.mayChange) {
 				settled[d.ID] = svc.Meta.Version.Index
 			}
 			o.deploys = append(o.deploys, deploys...)

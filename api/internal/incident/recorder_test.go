@@ -327,6 +327,12 @@ func TestFailedDeployIsOneIncident(t *testing.T) {
 	if err := j.save(r.store); err != nil {
 		t.Fatal(err)
 	}
+	j = newJournal(j.entries, epoch)
+	r.web.LastFailure = &satl.Problem{Kind: satl.Exits, Cause: "exit code 7"} // of the restored version
+	j.advance(observation{Status: r.status})
+	if err := j.save(r.store); err != nil {
+		t.Fatal(err)
+	}
 	r.expect("0s+1m0s deploy of web (revision 2, failed): image: exit code 3", "1m0s+0s rollback of web (revision 3, completed)")
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/moby/swarmkit/v2/identity"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/condition"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/stacks"
 	"satld/internal/store/limits"
@@ -193,9 +194,47 @@ func TestFailureOfTheOnlyChangeLeavesNoMixture(t *testing.T) {
 func TestFailureThatOnlyTheClientSees(t *testing.T) {
 	s := newShop(t)
 	s.deploy(stacks.Step{Deploy: "a"}, "web:2 worker:2")
-	s.deploy(stacks.Step{Deploy: "a", After: "a", Failed: []string{"web"}}, "")
+	s.setPorts("web", &condition.Ports{})
+	s.must(s.send(stacks.Step{Deploy: "a", After: "a", Failed: []string{"web"}}, nil))
 	s.expect("web:2 worker:2", "2 failed: [worker] without [web]")
 	s.deploy(stacks.Step{}, "web:2 worker:2")
+	s.expect("web:2 worker:2", "2 completed")
+}
+
+// setPorts gives the task of a service closed ports, or with nil open ones.
+func (s shop) setPorts(name string, closed *condition.Ports) {
+	id := s.service(name).ID
+	s.write(func(tx store.Tx) error {
+		t := storepeek.TasksOf(tx, id)[0].Copy()
+		t.Status = api.TaskStatus{State: api.TaskStateRunning}
+		condition.Condition{Ports: closed}.Put(&t.Status)
+		return store.UpdateTask(tx, t)
+	})
+}
+
+func TestRecoveryOutlastsTheNextOutage(t *testing.T) {
+	s := newShop(t)
+	s.deploy(stacks.Step{Deploy: "a"}, "web:2 worker:2")
+	s.setPorts("web", &condition.Ports{})
+	s.must(s.send(stacks.Step{Deploy: "a", After: "a", Failed: []string{"web"}}, nil))
+	save := func(want int) {
+		t.Helper()
+		s.write(func(tx store.Tx) error {
+			all := stacks.Recovered(tx, orchestrator.Revisions, time.Now())
+			if len(all) != want {
+				t.Errorf("%d stacks have recovered, want %d", len(all), want)
+			}
+			for _, stack := range all {
+				s.must(nil, stack.Save(tx))
+			}
+			return nil
+		})
+	}
+	save(0)
+	s.setPorts("web", nil)
+	save(1)
+	save(0)
+	s.setPorts("web", &condition.Ports{})
 	s.expect("web:2 worker:2", "2 completed")
 }
 

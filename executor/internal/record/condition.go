@@ -69,7 +69,8 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 	if r.AwaitsProof() {
 		r.addProof(&c)
 	}
-	if c.Stop == condition.Ended && r.Alone.Unstated {
+	crashed := c.Cause == condition.Exited && !r.Started.IsZero() // its age would also count its pull and its waits
+	if c.Stop == condition.Ended && (r.Alone.Unstated || crashed) {
 		c.Ran = max(r.Finished.Sub(r.Started), 1) // 0 would mean that it is unknown
 	}
 	c.NodeShort = r.NodeShort

@@ -66,9 +66,11 @@ type Condition struct {
 	// Lasted means that a task of a service that may complete has run for longer than facts.BriefRun.
 	Lasted bool `json:",omitzero"`
 
+	// Ran is how long its process ran, or 0 if that is not reported. It is after a crash, in a rollout, and for a task that may complete.
+	Ran time.Duration `json:",omitzero"`
+
 	// These are only set with policy.Rollout.Proves, from the task's first pass until its rollout has proven it.
 	Unconfirmed bool          `json:",omitzero"` // a probe has passed only once, or has failed since its last pass
-	Ran         time.Duration `json:",omitzero"` // until its process ended
 	Accepts     bool          `json:",omitzero"` // it has passed a probe or listens on a published port, and Ports is known
 	Confirming  time.Duration `json:",omitzero"` // from its first pass to its second, unless it has Struggled
 

@@ -36,14 +36,28 @@ const (
 	Superseded Outcome = "superseded" // another revision came before it had completed or failed
 )
 
+// Patience is how long a service may show what is normal during a start, or is left of its earlier version.
+const Patience = 10 * time.Second
+
+// Verdict is the outcome of a revision, with its reason.
+type Verdict struct {
+	Outcome Outcome
+	Reason  string `json:",omitempty"` // why it failed
+	// Provisional means that its tasks may yet overturn it, as when a first deploy recovers. Only the current revision has that.
+	Provisional bool `json:"-"`
+}
+
+// FailsSoFar reports whether the revision has failed, but completes by itself if its tasks recover.
+func (v Verdict) FailsSoFar() bool { return v.Outcome == Failed && v.Provisional }
+
 // Revision is one spec of a service.
 type Revision struct {
 	Number  uint64
 	Created time.Time // zero if an earlier release wrote the spec, and the store does not tell
 	Changes []string  // since the revision before it
-	Outcome Outcome
-	Reason  string `json:",omitempty"` // why it failed
+	Verdict
 	Returns uint64 `json:",omitempty"` // the revision that this one is a rollback to
+	Works   bool   `json:"-"`          // it is the current one, and each replica has served for the monitor time, or its run has completed
 	Lasted  bool   `json:",omitempty"` // a task of the service has run for longer than facts.BriefRun; unlike its tasks, this outlasts a stop
 
 	// From is the first version of the service's spec that belongs to it, and Version the last.

@@ -108,7 +108,8 @@ func (s *Stack) enforced(it, dependency *deploys.Item) bool {
 	case it.Spec.Annotations.Labels[depends.LabelCompose] != "", facts.IsMigration(it.Spec.Annotations.Labels):
 		return false // as in Docker Compose, it must be healthy even if it is unchanged
 	}
-	return !dependency.Changes && other.history.Current().Outcome != revision.RollingOut
+	current := other.history.Current()
+	return !dependency.Changes && current.Outcome != revision.RollingOut && !current.FailsSoFar()
 }
 
 // takes reports whether an item gets a port or data that another one gives up.

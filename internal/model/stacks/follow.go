@@ -261,15 +261,16 @@ func (s *Stack) forgetFailures() {
 	}
 }
 
-// refresh moves the current release on to the revisions of retries and forced restarts, and notes which services have run to their end.
+// refresh moves the current release on to the revisions of retries and forced restarts, and notes which services have recovered
+// or have run to their end.
 func (s *Stack) refresh() {
 	for name, svc := range s.live {
 		if !s.matches(name) {
 			continue
 		}
 		m := s.Current().Services[name]
-		if number := svc.history.Current().Number; number != m.Revision {
-			m.Revision, m.Failed = number, false
+		if now := svc.history.Current(); now.Number != m.Revision || now.Works {
+			m.Revision, m.Failed = now.Number, false
 		}
 		m.OneOff = m.OneOff || s.ranOnce(svc)
 		s.Current().Services[name] = m

@@ -37,8 +37,10 @@ func (s *Stack) judge() {
 		names[outcome] = append(names[outcome], name)
 	}
 	r.Reason = ""
+	// A service may only be failing until the others are up, also those that its file does not declare.
+	othersStart := len(names[revision.RollingOut]) > 0 || len(r.Pending) > 0 && !s.interrupted()
 	switch {
-	case len(names[revision.Failed]) > 0:
+	case len(names[revision.Failed]) > 0 && (!othersStart || slices.ContainsFunc(names[revision.Failed], s.failureIsKnown)):
 		r.Outcome, r.Reason = revision.Failed, strings.Join(names[revision.Failed], ", ")+" failed"
 	case len(r.Pending) > 0 && s.interrupted():
 		r.Outcome, r.Reason = revision.Failed, "the deploy ended before it reached "+strings.Join(r.Pending, ", ")
@@ -49,6 +51,11 @@ func (s *Stack) judge() {
 	default:
 		r.Outcome = revision.Completed
 	}
+}
+
+// failureIsKnown reports whether the failure of a service in the current release is final, or has ended the wait of its deploy.
+func (s *Stack) failureIsKnown(name string) bool {
+	return s.Current().Services[name].Failed || !s.revisionOf(s.Current(), name).FailsSoFar()
 }
 
 // outcomeOf returns how far a service has come in the current release.

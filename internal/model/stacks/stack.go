@@ -27,7 +27,7 @@ type Member struct {
 	Revision uint64
 	Changed  bool `json:",omitempty"` // by this release
 	OneOff   bool `json:",omitempty"` // it is meant to end, as a migration is
-	Failed   bool `json:",omitempty"` // the deploy's client has seen that, whatever the revision says
+	Failed   bool `json:",omitempty"` // the deploy's client has seen that, and the service has not worked since
 }
 
 // Release is one state of a stack.

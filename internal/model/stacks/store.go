@@ -4,6 +4,7 @@ package stacks
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -174,6 +175,31 @@ func Sweep(tx store.Tx) (err error) {
 		}
 	}
 	return err
+}
+
+// Recovered returns the stacks whose stored release has a failed service that works by now. Unless they are saved, the
+// next outage of that service would make the release fail again.
+func Recovered(tx store.ReadTx, revisions Revisions, now time.Time) (all []*Stack) {
+	for r := range storepeek.EachResource(tx, idPrefix) {
+		var stored Stack
+		if records.Decode(r, &stored) != nil || stored.failures() == 0 { // Read shows one that cannot be decoded
+			continue
+		}
+		if s := Read(tx, revisions, stored.Name, now); s.Current() != nil && s.failures() < stored.failures() {
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
+// failures counts the services of the current release that are marked as failed.
+func (s *Stack) failures() (n int) {
+	for _, m := range cmp.Or(s.Current(), &Release{}).Services {
+		if m.Failed {
+			n++
+		}
+	}
+	return n
 }
 
 // Fallback is a service as the default rollback of its stack would restore it.

@@ -129,7 +129,7 @@ func (stop Stop) carryOut(x *execution) {
 		return
 	}
 	w := stop.With
-	if w.Service != nil || len(stop.Tasks)+len(w.Update)+len(w.Create)+len(w.Delete) > 0 {
+	if w.Service != nil || w.Revisions != nil || len(stop.Tasks)+len(w.Update)+len(w.Create)+len(w.Delete) > 0 {
 		x.due = append(x.due, stop)
 	}
 }

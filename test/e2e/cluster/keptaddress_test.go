@@ -3,7 +3,9 @@
 package cluster
 
 import (
+	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -49,4 +51,38 @@ services:
 	if got := addressOn(worker); got == second {
 		t.Errorf("tasks on two nodes have had %s at the same time", got)
 	}
+}
+
+const fixedProject = `
+name: shop
+services:
+  dns:
+    image: app:1
+    pull_policy: never
+    environment: {V: "%d"}
+    networks: {default: {ipv4_address: 172.29.7.53}}
+    deploy: {update_config: {monitor: 100ms}, placement: {constraints: [node.role==worker]}}
+networks:
+  default: {ipam: {config: [{subnet: 172.29.7.0/24}]}}
+`
+
+// The address cannot move, so the rollout waits for its node without a deadline.
+func TestDeployEndsWithoutTheNodeOfItsAddress(t *testing.T) {
+	harness.Parallel(t)
+	harness.RequireTunnels(t)
+	s := harness.NewSite(t, 2)
+	s.Join(1, "worker")
+	manager, file := s.Nodes[0], filepath.Join(t.TempDir(), "compose.yaml")
+	compose := "compose -f " + file + " "
+	harness.WriteFile(t, file, fmt.Sprintf(fixedProject, 1))
+	manager.ExpectSatl(0, "", compose+"up")
+	s.Cut(1, true)
+	harness.WriteFile(t, file, fmt.Sprintf(fixedProject, 2))
+	manager.ExpectSatl(1, "shop_dns  failed", compose+"up")
+	manager.ExpectSatl(0, "2,failed\n1,completed", "service versions --format {{.Number}},{{.Outcome}} shop_dns")
+	s.Cut(1, false)
+	harness.Eventually(t, 2*time.Minute, "the release completes when the node is back", func() bool {
+		out, _ := manager.Satl("status", "shop")
+		return strings.Contains(out, "release 2, completed")
+	})
 }

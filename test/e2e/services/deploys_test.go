@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"satld/api/satl"
 	"satld/test/e2e/internal/harness"
 	"satld/test/testutil"
 )
@@ -249,4 +250,72 @@ func TestCommandsBesideAMigration(t *testing.T) {
 	p.ExpectSatl(0, "", p.compose("stop"))
 	p.ExpectSatl(0, "", p.compose("start"))
 	p.expectJournal("migrate3 db3 +db3 web3 +web3")
+}
+
+// lateService crashes until the test creates a file with the name of its version.
+const lateService = `
+  web:
+    image: app:1
+    restart: always
+    stop_grace_period: 1s
+    command: [sh, -c, "test -e /data/%s && exec /app"]
+    volumes: ["%s:/data:ro"]
+    deploy: {update_config: {monitor: 3s}, rollback_config: {monitor: 100ms}}`
+
+func TestFirstDeployThatRecoversIsARollbackTarget(t *testing.T) {
+	harness.Parallel(t)
+	p := notingProject{harness.NewSite(t, 1).Nodes[0], harness.ControlDir(t)}
+	up := func(version string) string { return p.up(fmt.Sprintf(lateService, version, p.data)) }
+	awaitIncident := func(title string) {
+		t.Helper()
+		harness.Eventually(t, 2*time.Minute, title, func() bool {
+			return slices.ContainsFunc(p.Incidents(), func(in satl.Incident) bool { return in.Title == title && !in.End.IsZero() })
+		})
+	}
+	p.ExpectSatl(1, "the deploy has failed", up("1"))
+	p.awaitReleases("1,failed")
+	awaitIncident("deploy of shop_web (revision 1, failed)")
+
+	harness.Touch(t, p.data, "1")
+	p.awaitReleases("1,completed")
+	awaitIncident("deploy of shop_web (revision 1, completed)")
+
+	p.ExpectSatl(1, "rolled back", up("2"))
+	p.ExpectSatl(0, "release 3 only records the return to release 1", p.compose("rollback"))
+	p.awaitReleases("3,completed 2,failed 1,completed")
+}
+
+// gatedService becomes healthy when the test creates a file with the name of its version.
+const gatedService = `
+  web:
+    image: app:1
+    command: [/app]
+    stop_grace_period: 1s
+    volumes: ["%[2]s:/data:ro"]
+    healthcheck: {test: [CMD, test, -e, /data/%[1]s], interval: 1s, start_period: 1h, start_interval: 100ms, timeout: 30s}
+    deploy: {replicas: 2, update_config: {monitor: 100ms}}`
+
+func TestScalingDoesNotFailADeploy(t *testing.T) {
+	harness.Parallel(t)
+	p := notingProject{harness.NewSite(t, 1).Nodes[0], harness.ControlDir(t)}
+	up := func(version string) string { return p.up(fmt.Sprintf(gatedService, version, p.data)) }
+	harness.Touch(t, p.data, "1")
+	p.ExpectSatl(0, "", up("1"))
+	out, stop := p.Background(filepath.Join(harness.Bin, "satl"), strings.Fields(up("2"))...)
+	defer stop()
+	p.AwaitTask(time.Minute, "shop_web", "the new version starts", func(x harness.Task) bool { return x.Status.State == "starting" })
+	p.ExpectSatl(0, "", "service scale -d shop_web=3")
+	await := func(text string) {
+		t.Helper()
+		harness.Eventually(t, time.Minute, "satl prints "+text, func() bool {
+			if strings.Contains(out.String(), "failed") {
+				t.Fatal(out.String())
+			}
+			return strings.Contains(out.String(), text)
+		})
+	}
+	await("/3 tasks")
+	harness.Touch(t, p.data, "2")
+	await("revision 2, 3/3 tasks")
+	p.awaitReleases("2,completed 1,completed")
 }
