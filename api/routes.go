@@ -71,7 +71,7 @@ func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher)
 		Containers: cfg.Containers, Apps: cfg.Apps, AskPeer: cfg.PeerHealth, Observed: cfg.Observed, Choice: cfg.Choice, Examiner: examiner, Evidence: cfg.Evidence, Log: log,
 		DeletedTask: lg.Sources.Deleted, Annotate: notifier.Annotate, Obstacles: filters.Known,
 	}
-	watcher.Services, watcher.Status = svc, examiner.Status
+	watcher.Tasks, watcher.Status = svc.TasksOf, examiner.Status
 	mon := &monitoring.Handler{Cluster: c, Containers: cfg.Containers, Recorder: cfg.History, Deploys: cfg.Deploys, Examiner: examiner, Log: log}
 	try := &trials.Handler{Cluster: c, Gate: gate, Admit: checker, Try: cfg.TryProbes}
 	once := &oneoffs.Handler{

@@ -134,7 +134,7 @@ func mustNotBeRolledBack(ctx context.Context, c Control, serviceIDs []string) er
 			return err
 		}
 		rollout := rolloutstate.Of(resp.Service.UpdateStatus)
-		if rollout.Phase == rolloutstate.RolledBack && rollout.Trigger == rolloutstate.Automatic {
+		if rollout.Undone() {
 			return fault.Conflict("service %s: %s", resp.Service.Spec.Annotations.Name, rollout.Message())
 		}
 	}

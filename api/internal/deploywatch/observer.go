@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/containerd/errdefs"
-	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
@@ -18,6 +17,7 @@ import (
 	"satld/internal/model/deploys"
 	"satld/internal/model/progress"
 	"satld/internal/model/revision"
+	"satld/internal/model/rolloutstate"
 	"satld/internal/model/stacks"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator"
@@ -154,27 +154,20 @@ func (o *observer) observe(ctx context.Context, v view) (map[string]deploys.Obse
 	return all, nil
 }
 
-func (o *observer) judge(ctx context.Context, v view, it *deploys.Item, status satl.Status) (err error) {
+func (o *observer) judge(ctx context.Context, v view, it *deploys.Item, status satl.Status) error {
 	s, svc := o.services[it.Name], v.services[it.Name]
 	if s == nil {
 		s = &progress.Service{Name: it.Name, Outcome: progress.Outcome{Result: satl.ResultPending}}
 		o.services[it.Name] = s
 	}
-	s.Seen = progress.Sight{Now: status.At, Waited: status.At.Sub(it.Written), ToEnd: it.OneOff, Restores: v.Kind == deploys.Rollback}
-	if s.Seen.Service, err = o.Services.Render(svc); err != nil {
-		return err
-	}
-	if it.Existed {
-		before, err := o.Services.Render(&api.Service{Spec: svc.Spec, UpdateStatus: it.Status})
-		if err != nil {
-			return err
-		}
-		s.Seen.Before = &before
+	s.Seen = progress.Sight{
+		Service: *svc, Existed: it.Existed, Before: rolloutstate.Of(it.Status),
+		Now: status.At, Waited: status.At.Sub(it.Written), ToEnd: it.OneOff, Restores: v.Kind == deploys.Rollback,
 	}
 	if s.Seen.Diagnose(status); s.Seen.Diagnosis != nil {
 		s.Problem = cmp.Or(progress.ProblemSince(*s.Seen.Diagnosis, it.Written), s.Problem)
 	}
-	if err := s.Judge(func(upToDate bool) ([]swarm.Task, error) { return o.Services.TasksOf(ctx, svc.ID, upToDate) }); err != nil {
+	if err := s.Judge(func(upToDate bool) ([]*api.Task, error) { return o.Tasks(ctx, svc.ID, upToDate) }); err != nil {
 		return err
 	}
 	for _, w := range it.Waits {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
 // Package deploywatch watches the running deploys on the leader, and has them continued when their services allow it.
-// It judges as a client does, so it lives beside the diagnoses. See package deploys.
+// Package progress needs their diagnoses to judge them, so it lives beside those. See package deploys.
 package deploywatch
 
 import (
@@ -11,7 +11,6 @@ import (
 	"maps"
 	"time"
 
-	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
@@ -43,18 +42,12 @@ type Cluster interface {
 	RunDeploy(context.Context, deploys.Request) (satl.DeployStatus, error)
 }
 
-// Services shows services as clients see them.
-type Services interface {
-	Render(*api.Service) (swarm.Service, error)
-	TasksOf(ctx context.Context, serviceID string, upToDate bool) ([]swarm.Task, error)
-}
-
 // Watcher runs on every node, and acts while that leads.
 type Watcher struct {
-	Cluster  Cluster
-	Services Services
-	Status   func(ctx context.Context, serviceIDs ...string) (satl.Status, error)
-	Log      *slog.Logger
+	Cluster Cluster
+	Tasks   func(ctx context.Context, serviceID string, upToDate bool) ([]*api.Task, error) // in the states that clients see
+	Status  func(ctx context.Context, serviceIDs ...string) (satl.Status, error)
+	Log     *slog.Logger
 }
 
 // Run watches until ctx is done.

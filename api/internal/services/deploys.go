@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/identity"
 	"github.com/moby/swarmkit/v2/manager/state/store"
@@ -65,14 +64,11 @@ func currentDeploy(tx store.ReadTx, stack, id string) (*deploys.Deploy, error) {
 	return d, nil
 }
 
-// Render returns a service as clients see it.
-func (*Handler) Render(svc *api.Service) (swarm.Service, error) { return renderService(svc) }
-
-// TasksOf returns the tasks of a service as clients see them.
-func (h *Handler) TasksOf(ctx context.Context, serviceID string, upToDate bool) ([]swarm.Task, error) {
+// TasksOf returns the tasks of a service, in the states that clients see.
+func (h *Handler) TasksOf(ctx context.Context, serviceID string, upToDate bool) ([]*api.Task, error) {
 	r := onlooker
 	if upToDate {
 		r = waiter
 	}
-	return h.renderTasks(ctx, &api.ListTasksRequest_Filters{ServiceIDs: []string{serviceID}}, r)
+	return h.shownTasks(ctx, &api.ListTasksRequest_Filters{ServiceIDs: []string{serviceID}}, r)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/daemon/cluster/convert"
+	gogotypes "github.com/gogo/protobuf/types"
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/internal/diagnosis"
@@ -37,9 +38,15 @@ func (h *Handler) listTasks(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	tasks, err := h.renderTasks(r.Context(), f, readerOf(args))
+	shown, err := h.shownTasks(r.Context(), f, readerOf(args))
 	if err != nil {
 		return err
+	}
+	tasks := make([]swarm.Task, len(shown))
+	for i, t := range shown {
+		if tasks[i], err = renderTask(t); err != nil {
+			return err
+		}
 	}
 	if readerOf(args) != onlooker && len(f.ServiceIDs) == 1 {
 		if err := h.showCause(r.Context(), f.ServiceIDs[0], tasks); err != nil {
@@ -72,7 +79,7 @@ func (h *Handler) holdBack(ctx context.Context, serviceID string, tasks []swarm.
 	return nil
 }
 
-func (h *Handler) renderTasks(ctx context.Context, f *api.ListTasksRequest_Filters, r reader) ([]swarm.Task, error) {
+func (h *Handler) shownTasks(ctx context.Context, f *api.ListTasksRequest_Filters, r reader) (tasks []*api.Task, _ error) {
 	wanted := f.DesiredStates
 	if slices.Contains(wanted, api.TaskStateShutdown) && !slices.Contains(wanted, api.TaskStateRunning) {
 		f.DesiredStates = append([]api.TaskState{api.TaskStateRunning}, wanted...) // see desiredState
@@ -81,17 +88,11 @@ func (h *Handler) renderTasks(ctx context.Context, f *api.ListTasksRequest_Filte
 	if err != nil {
 		return nil, err
 	}
-	tasks := make([]swarm.Task, 0, len(found))
 	view := h.newTaskView(r)
 	for _, t := range found {
-		if len(wanted) > 0 && !slices.Contains(wanted, desiredState(t)) {
-			continue
+		if len(wanted) == 0 || slices.Contains(wanted, desiredState(t)) {
+			tasks = append(tasks, view.show(t, time.Now()))
 		}
-		shown, err := view.render(t, time.Now())
-		if err != nil {
-			return nil, err
-		}
-		tasks = append(tasks, shown)
 	}
 	return tasks, nil
 }
@@ -155,24 +156,40 @@ func (h *Handler) inspectTask(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	shown, err := h.newTaskView(onlooker).render(t, time.Now())
+	shown, err := renderTask(h.newTaskView(onlooker).show(t, time.Now()))
 	return httpx.Result(w, shown, err)
 }
 
-// render renders a task. It hides what the orchestrator and the allocator keep on
-// tasks, except the label that operators set and that of canaries. The message of a task that
-// waits for its restart says for how long.
-func (v taskView) render(t *api.Task, now time.Time) (swarm.Task, error) {
-	asked := *t
-	asked.Spec, asked.DesiredState, asked.Status.State = *orchestrator.SpecOf(t), desiredState(t), v.state(t)
-	out, err := convert.TaskFromGRPC(asked)
+// show returns a copy of a task with the spec and the status that clients see. The message of a task that waits for
+// its restart says for how long.
+func (v taskView) show(t *api.Task, now time.Time) *api.Task {
+	out, c := *t, condition.Of(t)
+	out.Spec, out.DesiredState, out.Status = *orchestrator.SpecOf(t), desiredState(t), *t.Status.Copy()
+	out.Status.State = v.state(t)
+	// Clients show the time of the status as the age of the state.
+	if well := c.WellSince; !well.IsZero() && out.Status.State == api.TaskStateRunning {
+		out.Status.Timestamp = &gogotypes.Timestamp{Seconds: well.Unix(), Nanos: int32(well.Nanosecond())} //nolint:gosec // it is less than 1e9
+	}
+	if container := out.Status.GetContainer(); container != nil && t.Status.State == api.TaskStateStarting {
+		container.PID = cmp.Or(container.PID, int32(c.PID)) //nolint:gosec // a PID fits
+	}
+	out.Status.Err = fault.Line(diagnosis.Reword(t, orchestrator.ErrorOf(t)))
+	out.Status.Message = cmp.Or(orchestrator.DelayText(t, now), out.Status.Message)
+	if swarmspec.CanaryOf(t) != swarmspec.NoCanary && t.Status.State == api.TaskStateRunning && t.DesiredState == api.TaskStateRunning {
+		out.Status.Err = cmp.Or(out.Status.Err, "canary, not promoted yet") // the only free text in `docker service ps`
+	}
+	showSuspension(&out.Status, t)
+	return &out
+}
+
+// renderTask converts a shown task. It hides what the orchestrator and the allocator keep on tasks, except the label
+// that operators set and that of canaries.
+func renderTask(t *api.Task) (swarm.Task, error) {
+	out, err := convert.TaskFromGRPC(*t)
 	if err != nil {
 		return out, err
 	}
-	if well := condition.Of(t).WellSince; !well.IsZero() && asked.Status.State == api.TaskStateRunning {
-		out.Status.Timestamp = well // clients show it as the age of the state
-	}
-	showConsistency(&out.Spec, &asked.Spec)
+	showConsistency(&out.Spec, &t.Spec)
 	shown := make(map[string]string, len(out.Labels))
 	for name, value := range out.Labels {
 		if !strings.HasPrefix(name, "satl.") || name == swarmspec.ReadyLabel || name == taskstate.LabelCanary {
@@ -180,15 +197,6 @@ func (v taskView) render(t *api.Task, now time.Time) (swarm.Task, error) {
 		}
 	}
 	out.Labels = shown
-	if c := out.Status.ContainerStatus; c != nil && t.Status.State == api.TaskStateStarting {
-		c.PID = cmp.Or(c.PID, condition.Of(t).PID)
-	}
-	out.Status.Err = fault.Line(diagnosis.Reword(t, orchestrator.ErrorOf(t)))
-	out.Status.Message = cmp.Or(orchestrator.DelayText(t, now), out.Status.Message)
-	if swarmspec.CanaryOf(t) != swarmspec.NoCanary && t.Status.State == api.TaskStateRunning && t.DesiredState == api.TaskStateRunning {
-		out.Status.Err = cmp.Or(out.Status.Err, "canary, not promoted yet") // the only free text in `docker service ps`
-	}
-	showSuspension(&out, t)
 	return out, nil
 }
 

@@ -64,13 +64,13 @@ func desiredState(t *api.Task) api.TaskState {
 }
 
 // showSuspension corrects the status of a task that was stopped with its service, or is started again with it. Neither is an error.
-func showSuspension(out *swarm.Task, t *api.Task) {
+func showSuspension(out *api.TaskStatus, t *api.Task) {
 	c := condition.Of(t)
 	if !c.Suspended {
 		return
 	}
-	out.Status.Err = ""
-	if status := out.Status.ContainerStatus; status != nil && condition.Held(t) && c.Stop == condition.Live {
+	out.Err = ""
+	if status := out.GetContainer(); status != nil && condition.Held(t) && c.Stop == condition.Live {
 		status.PID = 0
 	}
 }

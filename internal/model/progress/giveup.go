@@ -6,9 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
+	"satld/internal/model/restart"
 	"satld/internal/util/loop"
 )
 
@@ -65,10 +66,10 @@ func mayBeStarting(d satl.Diagnosis) bool {
 func (s Sight) readyAt() (at time.Time) {
 	for _, t := range s.Tasks {
 		switch {
-		case t.Status.State == swarm.TaskStateComplete, t.Status.State == swarm.TaskStateRunning && s.Diagnosis != nil && s.Diagnosis.Probed:
-			at = loop.Later(at, t.Status.Timestamp)
-		case t.Status.State == swarm.TaskStateRunning:
-			at = loop.Later(at, t.Status.Timestamp.Add(settleTime))
+		case t.Status.State == api.TaskStateCompleted, t.Status.State == api.TaskStateRunning && s.Diagnosis != nil && s.Diagnosis.Probed:
+			at = loop.Later(at, entered(t))
+		case t.Status.State == api.TaskStateRunning:
+			at = loop.Later(at, entered(t).Add(settleTime))
 		}
 	}
 	return at
@@ -108,9 +109,9 @@ func (s Sight) stranded(since time.Time) bool {
 	if step := s.Diagnosis.Step; s.Diagnosis.Problem.Kind != satl.Placement || step != nil && step.Kind == satl.StepStop {
 		return false
 	}
-	return slices.ContainsFunc(s.Tasks, func(t swarm.Task) bool {
-		unallocated := t.Status.State == swarm.TaskStateNew && t.DesiredState != swarm.TaskStateShutdown && t.DesiredState != swarm.TaskStateRemove
-		return unallocated && s.Now.Sub(loop.Later(since, t.CreatedAt)) >= settleTime+Patience
+	return slices.ContainsFunc(s.Tasks, func(t *api.Task) bool {
+		unallocated := t.Status.State == api.TaskStateNew && t.DesiredState < api.TaskStateShutdown
+		return unallocated && s.Now.Sub(loop.Later(since, created(t))) >= settleTime+Patience
 	})
 }
 
@@ -119,8 +120,8 @@ func (s Sight) jobMayEnd() bool {
 	if s.Service.JobStatus == nil {
 		return false
 	}
-	p := s.Service.Spec.TaskTemplate.RestartPolicy
-	limited := p != nil && p.MaxAttempts != nil && *p.MaxAttempts > 0 && (p.Window == nil || *p.Window == 0)
+	p := s.Service.Spec.Task.Restart
+	limited := p != nil && p.MaxAttempts > 0 && restart.Duration(p.Window, 0) == 0
 	return s.Diagnosis.State != satl.Down || limited && slices.ContainsFunc(s.Tasks, failed)
 }
 
@@ -131,20 +132,20 @@ func (s Sight) jobMayEnd() bool {
 // third task starts slowly instead, the wait goes on.
 func (s Sight) hasFailed(times int, since time.Time) bool {
 	type place struct {
-		slot int
+		slot uint64
 		node string
 	}
 	failures, last := map[place]int{}, map[place]time.Time{}
 	for _, t := range s.Tasks {
-		if !failed(t) || !t.Status.Timestamp.After(since) {
+		if !failed(t) || !entered(t).After(since) {
 			continue
 		}
 		at := place{slot: t.Slot}
-		if mode := s.Service.Spec.Mode; mode.Global != nil || mode.GlobalJob != nil {
+		if spec := &s.Service.Spec; spec.GetGlobal() != nil || spec.GetGlobalJob() != nil {
 			at.node = t.NodeID
 		}
 		failures[at]++
-		last[at] = loop.Later(last[at], t.Status.Timestamp)
+		last[at] = loop.Later(last[at], entered(t))
 		if failures[at] >= times && last[at].Sub(since) >= Patience {
 			return true
 		}

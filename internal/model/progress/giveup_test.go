@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
 )
@@ -20,17 +20,17 @@ func downAt(now int, kind satl.ProblemKind, failures ...int) *Service {
 	s.Seen = Sight{Now: second(now), Waited: second(now).Sub(second(0))}
 	s.Seen.Diagnosis = &satl.Diagnosis{State: satl.Down, Since: second(0), Problem: &satl.Problem{Kind: kind}}
 	for _, at := range failures {
-		s.Seen.Tasks = append(s.Seen.Tasks, swarm.Task{Slot: 1, Status: swarm.TaskStatus{State: "failed", Timestamp: second(at)}})
+		s.Seen.Tasks = append(s.Seen.Tasks, &api.Task{Slot: 1, Status: api.TaskStatus{State: api.TaskStateFailed, Timestamp: stampOf(second(at))}})
 	}
-	s.Seen.Tasks = append(s.Seen.Tasks, swarm.Task{Slot: 1, Status: swarm.TaskStatus{State: "starting"}})
+	s.Seen.Tasks = append(s.Seen.Tasks, &api.Task{Slot: 1, Status: api.TaskStatus{State: api.TaskStateStarting}})
 	return s
 }
 
 // servingSince returns a service that has succeeded.
 func servingSince(at int, probe ...string) *Service {
-	task := swarm.Task{Status: swarm.TaskStatus{State: "running", Timestamp: second(at)}}
+	task := &api.Task{Status: api.TaskStatus{State: api.TaskStateRunning, Timestamp: stampOf(second(at))}}
 	d := &satl.Diagnosis{Probed: len(probe) > 0 && probe[0] != "NONE"}
-	return &Service{Outcome: Outcome{Result: satl.ResultServing}, Seen: Sight{Tasks: []swarm.Task{task}, Diagnosis: d}}
+	return &Service{Outcome: Outcome{Result: satl.ResultServing}, Seen: Sight{Tasks: []*api.Task{task}, Diagnosis: d}}
 }
 
 func TestGiveUpOnOneService(t *testing.T) {
@@ -38,13 +38,15 @@ func TestGiveUpOnOneService(t *testing.T) {
 	degraded := func(s *Sight) { s.Diagnosis.State = satl.Degraded }
 	job := func(attempts uint64) func(*Sight) {
 		return func(s *Sight) {
-			s.Service.JobStatus, s.Service.Spec.TaskTemplate.RestartPolicy = &swarm.JobStatus{}, &swarm.RestartPolicy{MaxAttempts: &attempts}
+			s.Service.JobStatus, s.Service.Spec.Task.Restart = &api.JobStatus{}, &api.RestartPolicy{MaxAttempts: attempts}
 		}
 	}
-	rollsOut := func(next swarm.TaskState) func(*Sight) {
+	rollsOut := func(next api.TaskState) func(*Sight) {
 		return func(s *Sight) { s.Diagnosis.Rollout, s.Tasks[0].Status.State = &satl.Rollout{State: "updating"}, next }
 	}
-	onTwoNodes := func(s *Sight) { s.Service.Spec.Mode.Global, s.Tasks[0].NodeID = &swarm.GlobalService{}, "other" }
+	onTwoNodes := func(s *Sight) {
+		s.Service.Spec.Mode, s.Tasks[0].NodeID = &api.ServiceSpec_Global{Global: &api.GlobalService{}}, "other"
+	}
 	for name, c := range map[string]struct {
 		service *Service
 		edit    func(*Sight)
@@ -70,9 +72,9 @@ func TestGiveUpOnOneService(t *testing.T) {
 		"no room for some replicas":           {downAt(60, satl.Placement), degraded, true},
 		"overloaded, but serving":             {downAt(600, satl.Overloaded), degraded, false},
 		"a rollout decides":                   {downAt(11, satl.Exits, 1, 6, 11), func(s *Sight) { s.Diagnosis.Rollout = &satl.Rollout{State: "updating"} }, false},
-		"a rollout waits for a lost node":     {downAt(70, satl.Placement), rollsOut("new"), true},
-		"and that node may only reboot":       {downAt(50, satl.Placement), rollsOut("new"), false},
-		"a rollout finds no node":             {downAt(70, satl.Placement), rollsOut("pending"), false},
+		"a rollout waits for a lost node":     {downAt(70, satl.Placement), rollsOut(api.TaskStateNew), true},
+		"and that node may only reboot":       {downAt(50, satl.Placement), rollsOut(api.TaskStateNew), false},
+		"a rollout finds no node":             {downAt(70, satl.Placement), rollsOut(api.TaskStatePending), false},
 		"a job is retried without end":        {downAt(11, satl.Exits, 1, 6, 11), job(0), true},
 		"a job has attempts left":             {downAt(11, satl.Exits, 1, 6, 11), job(5), false},
 		"an older daemon":                     {downAt(11, satl.Exits, 1, 6, 11), func(s *Sight) { s.Diagnosis = nil }, false},

@@ -3,9 +3,7 @@
 package progress
 
 import (
-	"cmp"
-
-	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
 	"satld/internal/model/crontab"
@@ -17,29 +15,29 @@ func (s Sight) judgeJob() Outcome {
 		return o
 	}
 	var done, open uint64
-	var failure *swarm.Task
+	var failure *api.Task
 	run, nodes := s.awaitedRun(), map[string]bool{}
 	for _, t := range s.Tasks {
 		if t.JobIteration == nil || t.JobIteration.Index != run {
 			continue
 		}
 		switch {
-		case t.Status.State == swarm.TaskStateComplete:
+		case t.Status.State == api.TaskStateCompleted:
 			done++
-		case t.DesiredState == swarm.TaskStateRemove: // it was replaced before its start
+		case t.DesiredState == api.TaskStateRemove: // it was replaced before its start
 			continue
-		case t.DesiredState != swarm.TaskStateShutdown: // it runs, or may get a successor
+		case t.DesiredState != api.TaskStateShutdown: // it runs, or may get a successor
 			open++
 		case failed(t), t.Status.Err != "": // the latter was interrupted, as by the job's timeout
-			failure = &t
+			failure = t
 		default: // its node has left
 			continue
 		}
 		nodes[t.NodeID] = true
 	}
 	wanted := max(uint64(len(nodes)), 1)
-	if r := s.Service.Spec.Mode.ReplicatedJob; r != nil {
-		wanted = *cmp.Or(r.TotalCompletions, r.MaxConcurrent, &wanted)
+	if r := s.Service.Spec.GetReplicatedJob(); r != nil {
+		wanted = r.TotalCompletions
 	}
 	switch {
 	case done >= wanted:
@@ -54,7 +52,7 @@ func (s Sight) judgeJob() Outcome {
 // if each run lasts until the next is due, the current one never has ended.
 func (s Sight) awaitedRun() uint64 {
 	run := s.Service.JobStatus.JobIteration.Index
-	if s.Before != nil || s.Service.Spec.Labels[crontab.Label] == "" {
+	if s.Existed || s.labels()[crontab.Label] == "" {
 		return run
 	}
 	for _, t := range s.Tasks {
@@ -67,9 +65,9 @@ func (s Sight) awaitedRun() uint64 {
 
 // judgeKeptJob returns the outcome of a job that the deploy did not start, and whose last run is not its concern.
 func (s Sight) judgeKeptJob() (_ Outcome, ok bool) {
-	schedule, closed := s.Service.Spec.Labels[crontab.Label], !s.Rollout().CompletedAt.IsZero()
+	schedule, closed := s.labels()[crontab.Label], !s.Rollout().CompletedAt.IsZero()
 	switch {
-	case s.Before == nil && !closed: // else its policy has skipped its first run
+	case !s.Existed && !closed: // else its policy has skipped its first run
 		return Outcome{}, false
 	case schedule != "":
 		return Outcome{Result: satl.ResultScheduled, Text: schedule}, !s.ToEnd

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/containerd/errdefs"
-	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
 	"satld/internal/model/depends"
@@ -50,9 +50,9 @@ func (s *Service) Meets(c depends.Condition) bool {
 }
 
 // Judge adds the tasks to Seen, and renews the outcome. list returns all tasks of the service, or those that are up to date.
-func (s *Service) Judge(list func(upToDate bool) ([]swarm.Task, error)) (err error) {
+func (s *Service) Judge(list func(upToDate bool) ([]*api.Task, error)) (err error) {
 	rollout := s.Seen.Rollout()
-	mayBeRefused := s.Seen.Service.JobStatus != nil || rollout.Phase == rolloutstate.RolledBack && rollout.Trigger == rolloutstate.Automatic
+	mayBeRefused := s.Seen.Service.JobStatus != nil || rollout.Undone()
 	s.Seen.Tasks, err = list(!mayBeRefused && !s.Seen.emptiedInPause()) // the old tasks must stop too
 	switch {
 	case errdefs.IsConflict(err) && rollout.Phase == rolloutstate.RollingBack: // it has just ended
@@ -81,7 +81,7 @@ func (s *Service) FailBlocked(dependency *Service) {
 		s.Outcome = Outcome{Result: satl.ResultFailed, Text: "it waits for " + dependency.Name, Whole: true}
 		return
 	}
-	retried := job && RestartCondition(dependency.Seen.Service) != swarm.RestartPolicyConditionNone // or else it is about to give up
+	retried := job && dependency.Seen.restarts() != api.RestartOnNone // or else it is about to give up
 	failing := dependency.Pending() && dependency.Problem != nil
 	paused := s.Result == satl.ResultFailed && s.Seen.Rollout().Phase == rolloutstate.PausedByJob
 	if retried && failing && paused {
@@ -98,14 +98,14 @@ func (s Sight) Waits() bool {
 
 // Started reports whether a process of the deployed version runs, or has ended since the deploy.
 func (s Sight) Started() bool {
-	return slices.ContainsFunc(s.Tasks, func(t swarm.Task) bool {
+	return slices.ContainsFunc(s.Tasks, func(t *api.Task) bool {
 		switch t.Status.State {
-		case swarm.TaskStateStarting, swarm.TaskStateRunning:
-			wanted := t.DesiredState == swarm.TaskStateRunning || t.DesiredState == swarm.TaskStateComplete
-			hasProcess := t.Status.State == swarm.TaskStateRunning || cmp.Or(t.Status.ContainerStatus, &swarm.ContainerStatus{}).PID != 0
+		case api.TaskStateStarting, api.TaskStateRunning:
+			wanted := t.DesiredState == api.TaskStateRunning || t.DesiredState == api.TaskStateCompleted
+			hasProcess := t.Status.State == api.TaskStateRunning || cmp.Or(t.Status.GetContainer(), &api.ContainerStatus{}).PID != 0
 			return wanted && hasProcess
-		case swarm.TaskStateComplete, swarm.TaskStateFailed:
-			return t.Status.Timestamp.After(s.Now.Add(-s.Waited))
+		case api.TaskStateCompleted, api.TaskStateFailed:
+			return entered(t).After(s.Now.Add(-s.Waited))
 		}
 		return false
 	})
@@ -116,7 +116,7 @@ func (s Sight) Healthy() bool {
 	if s.Service.JobStatus != nil || s.RolledBack() {
 		return false
 	}
-	tasks, desired := s.Slots()
+	tasks, desired := s.slots()
 	serving := uint64(len(runningOf(tasks)))
 	if s.Rollout().Settled() {
 		return serving > 0
@@ -138,8 +138,8 @@ func (s Sight) firstTry() bool {
 }
 
 // comesUp reports whether a node is about to start a task, or probes it for the first time.
-func comesUp(t swarm.Task) bool {
-	return t.Status.State == swarm.TaskStatePreparing || t.Status.State == swarm.TaskStateReady || t.Status.State == swarm.TaskStateStarting
+func comesUp(t *api.Task) bool {
+	return t.Status.State == api.TaskStatePreparing || t.Status.State == api.TaskStateReady || t.Status.State == api.TaskStateStarting
 }
 
 // ProblemSince returns what keeps a service from converging, or has since a time, or nil.
@@ -158,8 +158,7 @@ func HasUnrelatedProblem(d satl.Diagnosis) bool {
 		return false
 	}
 	rollout := d.Rollout.Decoded()
-	rolledBack := rollout.Trigger == rolloutstate.Automatic && rollout.Phase != rolloutstate.RollbackPaused
-	updateFailed := rolledBack || rollout.Phase == rolloutstate.Paused
+	updateFailed := rollout.Trigger == rolloutstate.Automatic || rollout.Phase == rolloutstate.Paused
 	return updateFailed && d.Problem.Kind != satl.RolloutPaused && d.Problem.Cause != d.LastFailure.Cause
 }
 

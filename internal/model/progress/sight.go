@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
 // Package progress judges how far the services of a deploy have come, also if that is a single `service update`. The leader
-// acts on that, and the client shows it.
+// acts on that, and the client shows it. It works on the store's types, into which the client decodes the API's answers.
 //
 // Rules: docs/reference/compose.md.
 package progress
@@ -12,12 +12,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
 	"satld/internal/model/facts"
 	"satld/internal/model/policy"
+	"satld/internal/model/restart"
 	"satld/internal/model/rolloutstate"
+	"satld/internal/util/fault"
 )
 
 // defaultMonitor is the monitor time of a service without one.
@@ -31,8 +33,8 @@ const portWait = 10 * time.Minute
 // may use. Those of a lost node never end.
 const DrainLimit = time.Minute
 
-// Patience is how long a service may show what is normal during a start, or is left of its earlier version.
-const Patience = 10 * time.Second
+// Patience is that of rollouts, so that a deploy and its revision fail together.
+const Patience = rolloutstate.Patience
 
 // Outcome is the state of a service's deploy. Its text changes only if that state does.
 type Outcome struct {
@@ -51,15 +53,16 @@ func Removed() Outcome {
 
 // Sight is what a deploy sees of one of its services.
 type Sight struct {
-	Before    *swarm.Service // nil if it is new
-	Service   swarm.Service
-	Tasks     []swarm.Task    // of its current spec
-	Diagnosis *satl.Diagnosis // nil if the status lacks the service
-	Now       time.Time       // the daemon's clock; zero without a diagnosis
-	Waited    time.Duration   // since the deploy began to write it
-	SteadyFor time.Duration   // how long all outcomes have been steady
-	ToEnd     bool            // it must complete
-	Restores  bool            // the deploy is a rollback itself
+	Service   api.Service
+	Existed   bool               // before the deploy
+	Before    rolloutstate.State // of its rollout then
+	Tasks     []*api.Task        // of its current spec
+	Diagnosis *satl.Diagnosis    // nil if the status lacks the service
+	Now       time.Time          // the daemon's clock; zero without a diagnosis
+	Waited    time.Duration      // since the deploy began to write it
+	SteadyFor time.Duration      // how long all outcomes have been steady
+	ToEnd     bool               // it must complete
+	Restores  bool               // the deploy is a rollback itself
 }
 
 // Diagnose takes the service's diagnosis from a status, if that has one.
@@ -70,20 +73,18 @@ func (s *Sight) Diagnose(status satl.Status) {
 }
 
 // Rollout returns the state of the service's rollout.
-func (s Sight) Rollout() rolloutstate.State { return rolloutstate.FromAPI(s.Service.UpdateStatus) }
+func (s Sight) Rollout() rolloutstate.State { return rolloutstate.Of(s.Service.UpdateStatus) }
 
 // RolloutMessage returns the daemon's words for that state, or "".
 func (s Sight) RolloutMessage() string {
-	return cmp.Or(s.Service.UpdateStatus, &swarm.UpdateStatus{}).Message
+	return fault.Line(cmp.Or(s.Service.UpdateStatus, &api.UpdateStatus{}).Message)
 }
 
 // RolledBack reports whether a rollback has begun since the deploy did. An unchanged service keeps the status of an earlier one.
 func (s Sight) RolledBack() bool {
-	if s.Restores {
-		return false
-	}
-	now, before := s.Rollout(), rolloutstate.FromAPI(cmp.Or(s.Before, &swarm.Service{}).UpdateStatus)
-	return now.IsRollback() && (!before.IsRollback() || !now.StartedAt.Equal(before.StartedAt))
+	now := s.Rollout()
+	isEarlier := s.Before.IsRollback() && now.StartedAt.Equal(s.Before.StartedAt)
+	return now.IsRollback() && !isEarlier && !s.Restores
 }
 
 // judge decides whether the deploy of a service has succeeded, has failed, or goes on.
@@ -91,15 +92,15 @@ func (s Sight) judge() Outcome {
 	if s.Service.JobStatus != nil {
 		return s.judgeJob()
 	}
-	rollout, restart := s.Rollout(), RestartCondition(s.Service)
-	tasks, desired := s.Slots()
-	ended := restart != swarm.RestartPolicyConditionAny && !s.RolledBack() && Completed(tasks, &desired)
+	rollout := s.Rollout()
+	tasks, desired := s.slots()
+	ended := s.restarts() != api.RestartOnAny && !s.RolledBack() && Completed(tasks, desired)
 	switch {
 	case s.RolledBack() && rollout.Phase == rolloutstate.RollingBack: // the next step of a pipeline should find the old version
 		return Outcome{Result: satl.ResultPending, Text: "rolling back"}
 	case s.RolledBack() && rollout.Phase == rolloutstate.RolledBack:
 		return Outcome{Result: satl.ResultFailed, Text: "rolled back"}
-	case ended && (s.ToEnd || facts.IsMigration(s.Service.Spec.Labels)):
+	case ended && (s.ToEnd || facts.IsMigration(s.labels())):
 		return Outcome{Result: satl.ResultCompleted, Text: count(desired, desired)}
 	case s.emptiedInPause() && s.stopsSurplus(0):
 		return Outcome{Result: satl.ResultPending, Text: "stopping its tasks"}
@@ -124,10 +125,10 @@ func (s Sight) judge() Outcome {
 		}
 		return progress
 	}
-	if d := s.Diagnosis; d != nil && s.Before != nil && min(d.Serving, desired) > n { // its rollout is about to begin
+	if d := s.Diagnosis; d != nil && s.Existed && min(d.Serving, desired) > n { // its rollout is about to begin
 		progress.Text = s.servingText(n, desired)
 	}
-	if slot, why := Exhausted(tasks, &desired, restart == swarm.RestartPolicyConditionNone); slot > 0 && !s.awaitsRetry() {
+	if slot, why := Exhausted(tasks, desired, s.restarts() == api.RestartOnNone); slot > 0 && !s.awaitsRetry() {
 		return Outcome{Result: satl.ResultFailed, Text: why, Raw: true}
 	}
 	switch d := s.Diagnosis; {
@@ -157,16 +158,16 @@ func (s Sight) judge() Outcome {
 
 // emptiedInPause reports whether a service with a paused rollout is scaled to 0. The pause does not hold that up.
 func (s Sight) emptiedInPause() bool {
-	rollout, r := s.Rollout(), s.Service.Spec.Mode.Replicated
+	rollout, r := s.Rollout(), s.Service.Spec.GetReplicated()
 	paused := rollout.Paused() || rollout.Phase == rolloutstate.AwaitingPromotion
-	return paused && r != nil && r.Replicas != nil && *r.Replicas == 0
+	return paused && r != nil && r.Replicas == 0
 }
 
 // judgeEnded is judge for a service whose tasks have all exited with 0. Its diagnosis knows whether they were meant to.
 func (s Sight) judgeEnded(desired uint64) Outcome {
 	d := s.Diagnosis
-	blamed := func(t swarm.Task) bool { return t.ID == d.Problem.TaskID && t.Status.State == swarm.TaskStateComplete }
-	isServer := len(s.Service.Endpoint.Ports) > 0 || d != nil && d.Probed
+	blamed := func(t *api.Task) bool { return t.ID == d.Problem.TaskID && t.Status.State == api.TaskStateCompleted }
+	isServer := s.Service.Endpoint != nil && len(s.Service.Endpoint.Ports) > 0 || d != nil && d.Probed
 	switch {
 	case isServer && s.Rollout().Advancing(): // the leader has yet to judge the exit
 		return Outcome{Result: satl.ResultPending, Text: count(desired, desired) + " exited"}
@@ -186,13 +187,13 @@ func (s Sight) servingText(updated, desired uint64) string {
 
 // stopsSurplus reports whether tasks still run that a scale-down removes. A script may copy their volume next.
 func (s Sight) stopsSurplus(desired uint64) bool {
-	if s.Service.Spec.Mode.Replicated == nil || s.Before == nil || s.Waited >= DrainLimit {
+	if s.Service.Spec.GetReplicated() == nil || !s.Existed || s.Waited >= DrainLimit {
 		return false
 	}
-	slots := map[int]bool{}
+	slots := map[uint64]bool{}
 	for _, t := range s.Tasks {
-		runs := t.Status.State == swarm.TaskStateRunning || t.Status.State == swarm.TaskStateStarting
-		if runs && t.DesiredState != swarm.TaskStateShutdown {
+		runs := t.Status.State == api.TaskStateRunning || t.Status.State == api.TaskStateStarting
+		if runs && t.DesiredState != api.TaskStateShutdown {
 			slots[t.Slot] = true
 		}
 	}
@@ -200,15 +201,15 @@ func (s Sight) stopsSurplus(desired uint64) bool {
 }
 
 // startedWithin reports whether any of the running tasks has run for less than d.
-func (s Sight) startedWithin(d time.Duration, running []swarm.Task) bool {
-	return slices.ContainsFunc(running, func(t swarm.Task) bool { return s.Now.Sub(t.Status.Timestamp) < d })
+func (s Sight) startedWithin(d time.Duration, running []*api.Task) bool {
+	return slices.ContainsFunc(running, func(t *api.Task) bool { return s.Now.Sub(entered(t)) < d })
 }
 
 // acceptedWorker reports whether a problem is only the exit with 0 of a worker whose update has completed by its policy.
 // That update takes long enough for its first tasks to exit several times.
 func (s Sight) acceptedWorker(p *satl.Problem) bool {
-	accepted := s.Rollout().Completed() && policy.Of(s.Service.Spec.Labels).Derived.Has(policy.FailureAction)
-	if !accepted || p.Kind != satl.Exits || RestartCondition(s.Service) != swarm.RestartPolicyConditionAny {
+	accepted := s.Rollout().Completed() && policy.Of(s.labels()).Derived.Has(policy.FailureAction)
+	if !accepted || p.Kind != satl.Exits || s.restarts() != api.RestartOnAny {
 		return false
 	}
 	return s.hasExited() && !slices.ContainsFunc(s.Tasks, failed)
@@ -216,17 +217,17 @@ func (s Sight) acceptedWorker(p *satl.Problem) bool {
 
 // hasExited reports whether any task has exited with 0.
 func (s Sight) hasExited() bool {
-	return slices.ContainsFunc(s.Tasks, func(t swarm.Task) bool { return t.Status.State == swarm.TaskStateComplete })
+	return slices.ContainsFunc(s.Tasks, func(t *api.Task) bool { return t.Status.State == api.TaskStateCompleted })
 }
 
 // keepsCompleting reports whether the tasks of a slot have exited with code 0 several times during the deploy, as a
 // migration does that is restarted.
 func (s Sight) keepsCompleting() bool {
 	const several = 3
-	runs := map[int]int{}
-	tasks, _ := s.Slots()
+	runs := map[uint64]int{}
+	tasks, _ := s.slots()
 	for _, t := range tasks {
-		if t.Status.State == swarm.TaskStateComplete && t.Status.Timestamp.After(s.Now.Add(-s.Waited)) {
+		if t.Status.State == api.TaskStateCompleted && entered(t).After(s.Now.Add(-s.Waited)) {
 			if runs[t.Slot]++; runs[t.Slot] == several {
 				return true
 			}
@@ -237,30 +238,33 @@ func (s Sight) keepsCompleting() bool {
 
 // awaitsRetry reports whether all tasks are from before the deploy, which gives those that have failed another try.
 func (s Sight) awaitsRetry() bool {
-	return s.Waited < Patience && !slices.ContainsFunc(s.Tasks, func(t swarm.Task) bool { return t.CreatedAt.After(s.Now.Add(-s.Waited)) })
+	return s.Waited < Patience && !slices.ContainsFunc(s.Tasks, func(t *api.Task) bool { return created(t).After(s.Now.Add(-s.Waited)) })
 }
 
-// RestartCondition returns when the tasks of a service are restarted.
-func RestartCondition(s swarm.Service) swarm.RestartPolicyCondition {
-	return cmp.Or(cmp.Or(s.Spec.TaskTemplate.RestartPolicy, &swarm.RestartPolicy{}).Condition, swarm.RestartPolicyConditionAny)
+func (s Sight) labels() map[string]string { return s.Service.Spec.Annotations.Labels }
+
+// restarts returns when the tasks of the service are restarted.
+func (s Sight) restarts() api.RestartPolicy_RestartCondition {
+	return cmp.Or(s.Service.Spec.Task.Restart, &api.RestartPolicy{Condition: api.RestartOnAny}).Condition
 }
 
 func count(n, of uint64) string { return fmt.Sprintf("%d/%d tasks", n, of) }
 
-// Slots returns the tasks, with a slot for each node of a global service, and how many slots there should be.
-func (s Sight) Slots() (tasks []swarm.Task, desired uint64) {
-	if r := s.Service.Spec.Mode.Replicated; r != nil {
-		return s.Tasks, *cmp.Or(r.Replicas, new(uint64))
+// slots returns the tasks, with a slot for each node of a global service, and how many slots there should be.
+func (s Sight) slots() (tasks []*api.Task, desired uint64) {
+	if r := s.Service.Spec.GetReplicated(); r != nil {
+		return s.Tasks, r.Replicas
 	}
-	slots := map[string]int{}
+	slots := map[string]uint64{}
 	for _, t := range s.Tasks {
-		slots[t.NodeID] = cmp.Or(slots[t.NodeID], len(slots)+1)
-		t.Slot = slots[t.NodeID]
-		tasks = append(tasks, t)
+		slots[t.NodeID] = cmp.Or(slots[t.NodeID], uint64(len(slots))+1)
+		numbered := *t
+		numbered.Slot = slots[t.NodeID]
+		tasks = append(tasks, &numbered)
 	}
 	desired = max(uint64(len(slots)), 1)
 	switch d := s.Diagnosis; {
-	case d == nil, d.Desired == 0 && Completed(tasks, new(uint64)):
+	case d == nil, d.Desired == 0 && Completed(tasks, 0):
 		return tasks, desired
 	case !s.Rollout().CompletedAt.IsZero(): // the rollout has left out paused nodes
 		return tasks, min(desired, d.Desired)
@@ -278,11 +282,11 @@ func (s Sight) serves() bool {
 }
 
 // monitor returns how long running tasks must serve if no rollout accepts them.
-func (s Sight) monitor(running []swarm.Task) time.Duration {
-	monitor := cmp.Or(cmp.Or(s.Service.Spec.UpdateConfig, &swarm.UpdateConfig{}).Monitor, defaultMonitor)
-	provesRelease := func(t swarm.Task) bool { return s.Now.Sub(t.Status.Timestamp) >= monitor }
+func (s Sight) monitor(running []*api.Task) time.Duration {
+	monitor := cmp.Or(restart.Duration(cmp.Or(s.Service.Spec.Update, &api.UpdateConfig{}).Monitor, 0), defaultMonitor)
+	provesRelease := func(t *api.Task) bool { return s.Now.Sub(entered(t)) >= monitor }
 	// A worker that exits by design may never run for the derived time, and added replicas need not prove their release again.
-	if policy.Of(s.Service.Spec.Labels).Derived.Has(policy.UpdateMonitor) && (s.hasExited() || slices.ContainsFunc(running, provesRelease)) {
+	if policy.Of(s.labels()).Derived.Has(policy.UpdateMonitor) && (s.hasExited() || slices.ContainsFunc(running, provesRelease)) {
 		return defaultMonitor
 	}
 	return monitor
@@ -290,29 +294,29 @@ func (s Sight) monitor(running []swarm.Task) time.Duration {
 
 // proven reports whether tasks have run for the monitor time, or a rollout has accepted them. Without a probe,
 // a program that crashes also runs for a moment.
-func (s Sight) proven(running []swarm.Task) bool {
+func (s Sight) proven(running []*api.Task) bool {
 	monitor := s.monitor(running)
 	if s.SteadyFor >= monitor {
 		return true
 	}
 	if len(running) == 0 {
-		return s.Service.Spec.Mode.Global == nil // its tasks may not exist yet
+		return s.Service.Spec.GetGlobal() == nil // its tasks may not exist yet
 	}
 	rollout := s.Rollout()
 	completed := rollout.CompletedAt
 	// A rollout that ignores failures may end before the successor of a failed task runs.
-	flawless := !completed.IsZero() && !slices.ContainsFunc(s.Tasks, func(t swarm.Task) bool {
-		return failed(t) && !t.Status.Timestamp.Before(rollout.StartedAt)
+	flawless := !completed.IsZero() && !slices.ContainsFunc(s.Tasks, func(t *api.Task) bool {
+		return failed(t) && !entered(t).Before(rollout.StartedAt)
 	})
-	return !slices.ContainsFunc(running, func(t swarm.Task) bool {
+	return !slices.ContainsFunc(running, func(t *api.Task) bool {
 		// The time of its status does not tell alone, because each report of its node renews that.
-		accepted := !t.Status.Timestamp.After(completed) || flawless && !t.CreatedAt.After(completed)
-		return !accepted && t.Status.Timestamp.Add(monitor).After(s.Now)
+		accepted := !entered(t).After(completed) || flawless && !created(t).After(completed)
+		return !accepted && entered(t).Add(monitor).After(s.Now)
 	})
 }
 
-func runningOf(tasks []swarm.Task) []swarm.Task {
-	return slices.DeleteFunc(slices.Clone(tasks), func(t swarm.Task) bool {
-		return t.Status.State != swarm.TaskStateRunning || t.DesiredState != swarm.TaskStateRunning
+func runningOf(tasks []*api.Task) []*api.Task {
+	return slices.DeleteFunc(slices.Clone(tasks), func(t *api.Task) bool {
+		return t.Status.State != api.TaskStateRunning || t.DesiredState != api.TaskStateRunning
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
 )
@@ -21,8 +21,8 @@ func (s *Service) Step() *satl.Step {
 	if !s.Steady || len(running) == 0 {
 		return s.Seen.Diagnosis.Step
 	}
-	last := slices.MaxFunc(running, func(a, b swarm.Task) int { return a.Status.Timestamp.Compare(b.Status.Timestamp) })
-	since := s.Seen.Now.Add(-max(s.Seen.Now.Sub(last.Status.Timestamp), s.Seen.SteadyFor))
+	last := slices.MaxFunc(running, func(a, b *api.Task) int { return entered(a).Compare(entered(b)) })
+	since := s.Seen.Now.Add(-max(s.Seen.Now.Sub(entered(last)), s.Seen.SteadyFor))
 	step := &satl.Step{Kind: satl.StepWatch, Tasks: len(running), Since: since, Until: since.Add(s.Seen.monitor(running))}
 	if len(running) == 1 && last.Slot > 0 {
 		step.Task = fmt.Sprintf("%s.%d", s.Name, last.Slot)

@@ -11,13 +11,13 @@ import (
 )
 
 func TestOldTasksCountAsServing(t *testing.T) {
-	s := Sight{Before: &swarm.Service{}, Diagnosis: &satl.Diagnosis{State: satl.Updating, Serving: 4, Desired: 3}}
+	s := seen{Before: &swarm.Service{}, Diagnosis: &satl.Diagnosis{State: satl.Updating, Serving: 4, Desired: 3}}
 	s.Service.Spec.Mode.Replicated = &swarm.ReplicatedService{Replicas: new(uint64(3))}
-	if got := s.judge().Text; got != "3/3 tasks serving, 0 new" {
+	if got := s.decoded().judge().Text; got != "3/3 tasks serving, 0 new" {
 		t.Errorf("before the rollout has begun: %s", got)
 	}
 	s.Service.UpdateStatus = &swarm.UpdateStatus{State: swarm.UpdateStateUpdating, Message: "update in progress"}
-	if got := s.judge().Text; got != "update in progress; 3/3 tasks serving, 0 new" {
+	if got := s.decoded().judge().Text; got != "update in progress; 3/3 tasks serving, 0 new" {
 		t.Errorf("during the rollout: %s", got)
 	}
 }

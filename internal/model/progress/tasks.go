@@ -4,8 +4,10 @@ package progress
 
 import (
 	"slices"
+	"time"
 
-	"github.com/docker/docker/api/types/swarm"
+	gogotypes "github.com/gogo/protobuf/types"
+	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/reason"
 )
@@ -13,24 +15,24 @@ import (
 // Exhausted returns the first slot whose last task will not be replaced, and that task's
 // error. It returns 0 if there is none, and until every other slot has a running task.
 // never means that the restart policy is "none".
-func Exhausted(tasks []swarm.Task, replicas *uint64, never bool) (slot int, why string) {
-	last := map[int]swarm.Task{}
+func Exhausted(tasks []*api.Task, replicas uint64, never bool) (slot uint64, why string) {
+	last := map[uint64]*api.Task{}
 	for _, t := range tasks {
-		if old, ok := last[t.Slot]; !ok || t.CreatedAt.After(old.CreatedAt) {
+		if old, ok := last[t.Slot]; !ok || created(t).After(created(old)) {
 			last[t.Slot] = t
 		}
 	}
-	if replicas == nil || uint64(len(last)) < *replicas {
+	if uint64(len(last)) < replicas {
 		return 0, ""
 	}
 	for n, t := range last {
 		switch {
-		case t.DesiredState == swarm.TaskStateShutdown && reason.BudgetExhausted.In(t.Status.Err), never && (failed(t) || interrupted(t)):
+		case t.DesiredState == api.TaskStateShutdown && reason.BudgetExhausted.In(t.Status.Err), never && (failed(t) || interrupted(t)):
 			if slot == 0 || n < slot {
 				slot, why = n, t.Status.Err
 			}
-		case t.Status.State == swarm.TaskStateComplete && never:
-		case t.Status.State != swarm.TaskStateRunning || t.DesiredState != swarm.TaskStateRunning:
+		case t.Status.State == api.TaskStateCompleted && never:
+		case t.Status.State != api.TaskStateRunning || t.DesiredState != api.TaskStateRunning:
 			return 0, ""
 		}
 	}
@@ -39,33 +41,42 @@ func Exhausted(tasks []swarm.Task, replicas *uint64, never bool) (slot int, why 
 
 // Completed reports whether every replica has a completed task, and no task is running
 // or about to run.
-func Completed(tasks []swarm.Task, replicas *uint64) bool {
-	done := map[int]bool{}
+func Completed(tasks []*api.Task, replicas uint64) bool {
+	done := map[uint64]bool{}
 	for _, t := range tasks {
 		switch t.Status.State {
-		case swarm.TaskStateComplete:
-			if t.DesiredState == swarm.TaskStateRunning {
+		case api.TaskStateCompleted:
+			if t.DesiredState == api.TaskStateRunning {
 				return false // the leader has yet to decide whether it gets a successor
 			}
-			repeated := func(o swarm.Task) bool {
-				return o.Slot == t.Slot && o.CreatedAt.After(t.CreatedAt) && (failed(o) || interrupted(o))
+			repeated := func(o *api.Task) bool {
+				return o.Slot == t.Slot && created(o).After(created(t)) && (failed(o) || interrupted(o))
 			}
 			if t.Slot == 0 || !slices.ContainsFunc(tasks, repeated) {
 				done[t.Slot] = true
 			}
-		case swarm.TaskStateFailed, swarm.TaskStateShutdown, swarm.TaskStateRejected, swarm.TaskStateOrphaned, swarm.TaskStateRemove:
+		case api.TaskStateFailed, api.TaskStateShutdown, api.TaskStateRejected, api.TaskStateOrphaned, api.TaskStateRemove:
 		default:
 			return false
 		}
 	}
-	return replicas != nil && len(done) > 0 && uint64(len(done)) >= *replicas
+	return uint64(len(done)) >= max(replicas, 1)
 }
 
-func failed(t swarm.Task) bool {
-	return t.Status.State == swarm.TaskStateFailed || t.Status.State == swarm.TaskStateRejected
+func created(t *api.Task) time.Time { return timeOf(t.Meta.CreatedAt) }
+
+// entered returns when a task reached its status.
+func entered(t *api.Task) time.Time { return timeOf(t.Status.Timestamp) }
+
+func timeOf(ts *gogotypes.Timestamp) time.Time {
+	return time.Unix(ts.GetSeconds(), int64(ts.GetNanos()))
+}
+
+func failed(t *api.Task) bool {
+	return t.Status.State == api.TaskStateFailed || t.Status.State == api.TaskStateRejected
 }
 
 // interrupted reports whether a run was cut short, as at the deadline of a drain.
-func interrupted(t swarm.Task) bool {
-	return t.Status.State == swarm.TaskStateShutdown && t.Status.Err != ""
+func interrupted(t *api.Task) bool {
+	return t.Status.State == api.TaskStateShutdown && t.Status.Err != ""
 }

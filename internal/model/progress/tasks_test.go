@@ -28,7 +28,7 @@ func TestCompleted(t *testing.T) {
 		"failed, then well":       {[]swarm.Task{task(1, "complete"), task(2, "failed"), task(2, "complete")}, true},
 		"failed, then pending":    {[]swarm.Task{task(1, "complete"), task(2, "failed"), task(2, "pending")}, false},
 	} {
-		if got := Completed(tc.tasks, &two); got != tc.want {
+		if got := Completed(DecodeTasks(tc.tasks...), two); got != tc.want {
 			t.Errorf("%s: %t", name, got)
 		}
 	}
@@ -51,7 +51,7 @@ func TestExhausted(t *testing.T) {
 	gone := task(2, "failed", mark)
 	for name, tc := range map[string]struct {
 		tasks []swarm.Task
-		slot  int
+		slot  uint64
 		why   string
 	}{
 		"none yet":                    {nil, 0, ""},
@@ -66,7 +66,7 @@ func TestExhausted(t *testing.T) {
 		"never restarted, one starts":                 {[]swarm.Task{task(1, "starting", ""), task(2, "failed", ended)}, 0, ""},
 		"filled again":                                {[]swarm.Task{task(1, "running", ""), task(2, "running", ""), gone}, 0, ""},
 	} {
-		if slot, why := Exhausted(tc.tasks, &two, strings.HasPrefix(name, "never restarted")); slot != tc.slot || why != tc.why {
+		if slot, why := Exhausted(DecodeTasks(tc.tasks...), two, strings.HasPrefix(name, "never restarted")); slot != tc.slot || why != tc.why {
 			t.Errorf("%s: slot %d, %q", name, slot, why)
 		}
 	}

@@ -36,9 +36,6 @@ const (
 	Superseded Outcome = "superseded" // another revision came before it had completed or failed
 )
 
-// Patience is how long a service may show what is normal during a start, or is left of its earlier version.
-const Patience = 10 * time.Second
-
 // Verdict is the outcome of a revision, with its reason.
 type Verdict struct {
 	Outcome Outcome

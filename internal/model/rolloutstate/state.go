@@ -13,6 +13,9 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 )
 
+// Patience is how long a service may show what is normal during a start, or is left of its earlier version.
+const Patience = 10 * time.Second
+
 // Phase is how far a rollout has come.
 type Phase int
 
@@ -116,6 +119,9 @@ func (s State) IsRollback() bool {
 	}
 	return false
 }
+
+// Undone reports whether a failed update has been rolled back, and that rollback has completed.
+func (s State) Undone() bool { return s.Phase == RolledBack && s.Trigger == Automatic }
 
 // InCanaryPhase reports whether the update waits for its canaries or for their promotion.
 func (s State) InCanaryPhase() bool {

@@ -94,7 +94,7 @@ func whyBroken(s *snapshot.Snapshot, r revision.Revision) string {
 		}
 		// Many a program fails only at its first start, or during the first seconds of a deploy.
 		hadItsChance := t.Tally().Count > 0 || condition.Of(t.Task).Cause == condition.Unhealthy
-		return t.State.Restart.Final() || hadItsChance && task.Since(t.Task).Sub(r.Created) >= revision.Patience
+		return t.State.Restart.Final() || hadItsChance && task.Since(t.Task).Sub(r.Created) >= rolloutstate.Patience
 	})
 	if len(failed) > 0 {
 		return task.Describe(slices.MaxFunc(failed, snapshot.NewestFirst).Task) // the oldest

@@ -11,7 +11,7 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli/command"
-	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
 	"satld/cmd/satl/internal/output"
@@ -154,5 +154,5 @@ func (f *Failures) concerns(ctx context.Context, d satl.Diagnosis, p *satl.Probl
 		return true
 	}
 	current, err := TasksOf(ctx, f.docker.Client(), d.ID, true)
-	return err == nil && slices.ContainsFunc(current, func(t swarm.Task) bool { return t.ID == p.TaskID })
+	return err == nil && slices.ContainsFunc(current, func(t *api.Task) bool { return t.ID == p.TaskID })
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/docker/docker/client"
+	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
 	"satld/cmd/satl/internal/apiclient"
@@ -24,16 +25,17 @@ func Status(ctx context.Context, docker command.Cli, services []string) (satl.St
 
 // Judge reads the tasks of a service, and renews its outcome.
 func Judge(ctx context.Context, docker client.APIClient, s *progress.Service) error {
-	return s.Judge(func(upToDate bool) ([]swarm.Task, error) { return TasksOf(ctx, docker, s.Seen.Service.ID, upToDate) })
+	return s.Judge(func(upToDate bool) ([]*api.Task, error) { return TasksOf(ctx, docker, s.Seen.Service.ID, upToDate) })
 }
 
-// TasksOf returns all tasks of a service, or those that have its current spec.
-func TasksOf(ctx context.Context, docker client.APIClient, serviceID string, upToDate bool) ([]swarm.Task, error) {
+// TasksOf returns all tasks of a service, or those that have its current spec, as package progress reads them.
+func TasksOf(ctx context.Context, docker client.APIClient, serviceID string, upToDate bool) ([]*api.Task, error) {
 	which := filters.NewArgs(filters.Arg("service", serviceID))
 	if upToDate {
 		which.Add(progress.UpToDateFilter, progress.UpToDateValue)
 	}
-	return docker.TaskList(ctx, swarm.TaskListOptions{Filters: which})
+	tasks, err := docker.TaskList(ctx, swarm.TaskListOptions{Filters: which})
+	return progress.DecodeTasks(tasks...), err
 }
 
 // GiveUp is progress.GiveUp. It reads the other services that are needed only when they decide.

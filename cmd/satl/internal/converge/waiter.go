@@ -104,7 +104,8 @@ func (w waiter) look(ctx context.Context, s *changed) (news string, _ error) {
 	if err != nil {
 		return "", err
 	}
-	s.Seen = progress.Sight{Before: s.before, Service: service, Waited: time.Since(s.written), ToEnd: startsRun(s.before, service), Restores: w.restores}
+	s.Seen = progress.SightOf(s.before, service)
+	s.Seen.Waited, s.Seen.ToEnd, s.Seen.Restores = time.Since(s.written), startsRun(s.before, service), w.restores
 	s.Seen.Diagnose(status)
 	if err := Judge(ctx, w.docker.Client(), &s.Service); err != nil {
 		return "", err
@@ -132,7 +133,7 @@ func (w waiter) conclude(ctx context.Context, deadline time.Time) error {
 	}
 	errs := []error{Unrouted(obstacles)}
 	for _, s := range w.services {
-		if Concerning(obstacles, s.Seen.Service.Spec.Name) != nil {
+		if Concerning(obstacles, s.Seen.Service.Spec.Annotations.Name) != nil {
 			continue
 		}
 		if s.Result.Succeeded() {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/facts"
 	"satld/internal/model/progress"
@@ -28,13 +29,13 @@ func (p *Plan) hasExited(ctx context.Context, s *Service) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("list the tasks of service %s: %w", s.Name, err)
 	}
-	tasks, desired := progress.Sight{Service: *s.Before, Tasks: all}.Slots()
+	tasks, desired := progress.SlotsOf(*s.Before, all)
 	if !before.MayComplete { // a run that goes on in other replicas must not be interrupted
-		return progress.Completed(tasks, &desired), nil
+		return progress.Completed(tasks, desired), nil
 	}
-	bySlot := map[int][]swarm.Task{}
+	bySlot := map[uint64][]*api.Task{}
 	for _, t := range tasks {
 		bySlot[t.Slot] = append(bySlot[t.Slot], t)
 	}
-	return slices.ContainsFunc(slices.Collect(maps.Values(bySlot)), func(slot []swarm.Task) bool { return progress.Completed(slot, new(uint64(1))) }), nil
+	return slices.ContainsFunc(slices.Collect(maps.Values(bySlot)), func(slot []*api.Task) bool { return progress.Completed(slot, 1) }), nil
 }

@@ -109,7 +109,7 @@ func (w *deployWatch) details(ctx context.Context, s *watched) string {
 			text = fmt.Sprintf("revision %d, %s", revisions[i].Number, text)
 		}
 	}
-	if s.Result != satl.ResultHolding && s.planned.Before != nil && s.planned.Before.Version == s.Seen.Service.Version {
+	if s.Result != satl.ResultHolding && s.planned.Before != nil && s.planned.Before.Version == s.current.Version {
 		text += ", unchanged"
 	}
 	return text

@@ -27,6 +27,7 @@ type watched struct {
 	progress.Service
 	planned *deploy.Service
 
+	current   swarm.Service // as it was last read
 	version   swarm.Version // the last one that is known to have the deploy's spec
 	written   time.Time     // zero until it is
 	started   bool          // it has had a process
@@ -178,12 +179,12 @@ func (w *deployWatch) judgeAll(ctx context.Context, current []swarm.Service, all
 		switch {
 		case s.written.IsZero():
 		case s.concluded && i >= 0:
-			s.Seen.Service = current[i]
+			s.current, s.Seen.Service = current[i], progress.SightOf(nil, current[i]).Service
 		case s.concluded:
 		case i < 0:
 			s.Outcome = progress.Removed()
 		case s.Pending(), all && s.Result.Succeeded():
-			s.Seen = progress.Sight{Before: s.planned.Before, Service: current[i], ToEnd: s.planned.OneOff}
+			s.current, s.Seen = current[i], progress.SightOf(s.planned.Before, current[i])
 			due = append(due, s)
 			fallthrough
 		default:
@@ -199,7 +200,7 @@ func (w *deployWatch) judgeAll(ctx context.Context, current []swarm.Service, all
 	}
 	read := time.Now()
 	for _, s := range due {
-		s.Seen.Waited = read.Sub(s.written)
+		s.Seen.Waited, s.Seen.ToEnd = read.Sub(s.written), s.planned.OneOff
 		s.Seen.Diagnose(status)
 		if err := w.judge(ctx, s); err != nil {
 			return "", err
@@ -224,7 +225,7 @@ func (w *deployWatch) judgeAll(ctx context.Context, current []swarm.Service, all
 
 // judge renews the outcome of a service.
 func (w *deployWatch) judge(ctx context.Context, s *watched) (err error) {
-	service := s.Seen.Service
+	service := s.current
 	if service.Version != s.version && !s.Seen.RolledBack() {
 		// An update does not return its version, and scaling raises it too. So compare the specs to detect another deploy.
 		preview, err := w.plan.Compare(ctx, s.planned, service)
@@ -255,7 +256,7 @@ func (w *deployWatch) judge(ctx context.Context, s *watched) (err error) {
 // rollbackHasBegun reports whether a rollback has overtaken a poll. The next poll then handles it.
 func (w *deployWatch) rollbackHasBegun(ctx context.Context, s *watched) bool {
 	now, _, err := w.daemon.ServiceInspectWithRaw(ctx, s.planned.ID, swarm.ServiceInspectOptions{})
-	begun := err == nil && progress.Sight{Before: s.planned.Before, Service: now}.RolledBack()
+	begun := err == nil && progress.SightOf(s.planned.Before, now).RolledBack()
 	if begun {
 		s.Result = satl.ResultPending
 	}

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/docker/docker/api/types/swarm"
+	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
 	"satld/cmd/satl/internal/converge"
@@ -59,11 +59,12 @@ func (p Project) look(ctx context.Context, d depends.Dependency, s *progress.Ser
 	if anyVersion {
 		service.UpdateStatus = nil
 	}
-	s.Seen = progress.Sight{Before: &service, Service: service, Now: status.At, Waited: waited, ToEnd: d.Condition == depends.Completed}
+	s.Seen = progress.SightOf(&service, service)
+	s.Seen.Now, s.Seen.Waited, s.Seen.ToEnd = status.At, waited, d.Condition == depends.Completed
 	if len(status.Services) > 0 {
 		s.Seen.Diagnosis = &status.Services[0]
 	}
-	return s.Judge(func(upToDate bool) ([]swarm.Task, error) {
+	return s.Judge(func(upToDate bool) ([]*api.Task, error) {
 		return converge.TasksOf(ctx, p.Daemon, service.ID, upToDate && !anyVersion)
 	})
 }

@@ -186,14 +186,14 @@ func withoutOneTime(ctx context.Context, docker command.Cli, services []swarm.Se
 	for _, s := range services {
 		once := s.JobStatus != nil && s.Spec.Labels[crontab.Label] == ""
 		if s.JobStatus == nil && progress.RestartCondition(s) != swarm.RestartPolicyConditionAny {
-			all, err := converge.TasksOf(ctx, docker.Client(), s.ID, false)
+			all, err := docker.Client().TaskList(ctx, swarm.TaskListOptions{Filters: filters.NewArgs(filters.Arg("service", s.ID))})
 			if err != nil {
 				return nil, err
 			}
-			tasks, desired := progress.Sight{Service: s, Tasks: all}.Slots()
-			runs := slices.ContainsFunc(tasks, func(t swarm.Task) bool { return lifecycle.StateOf(t) != lifecycle.Exited })
+			tasks, desired := progress.SlotsOf(s, all)
+			runs := slices.ContainsFunc(all, func(t swarm.Task) bool { return lifecycle.StateOf(t) != lifecycle.Exited })
 			endedMigration := traits.RequestLifetime(&s.Spec).IsJob() && !runs // it may be of a release that was rolled back
-			once = endedMigration || progress.Completed(tasks, &desired)
+			once = endedMigration || progress.Completed(tasks, desired)
 		}
 		if once {
 			output.PrintLine(docker.Out(), "Leaving service %s as it is: it runs only once", s.Spec.Name)

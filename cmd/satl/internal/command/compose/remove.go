@@ -90,7 +90,7 @@ func staysExited(t lifecycle.Task) bool {
 	case t.Status.State == swarm.TaskStateComplete:
 		return s.JobStatus != nil || progress.RestartCondition(s) != swarm.RestartPolicyConditionAny
 	default:
-		_, cause := progress.Exhausted([]swarm.Task{t.Task}, new(uint64(1)), progress.RestartCondition(s) == swarm.RestartPolicyConditionNone)
+		_, cause := progress.Exhausted(progress.DecodeTasks(t.Task), 1, progress.RestartCondition(s) == swarm.RestartPolicyConditionNone)
 		return cause != ""
 	}
 }
