@@ -159,7 +159,9 @@ func HasUnrelatedProblem(d satl.Diagnosis) bool {
 	}
 	rollout := d.Rollout.Decoded()
 	updateFailed := rollout.Trigger == rolloutstate.Automatic || rollout.Phase == rolloutstate.Paused
-	return updateFailed && d.Problem.Kind != satl.RolloutPaused && d.Problem.Cause != d.LastFailure.Cause
+	now, last := d.Problem, d.LastFailure
+	same := now.Kind == last.Kind && now.Reason == last.Reason && now.Facts == last.Facts
+	return updateFailed && now.Kind != satl.RolloutPaused && !same
 }
 
 // HasOwnProblem reports whether a service is broken, and its problem is more than the consequence of another.
