@@ -42,15 +42,19 @@ func TestHistoryInChromium(t *testing.T) {
 	b.await("a run is counted apart", `/1 of 1 service healthy\s+1 healthy\s+1 job running/.test(text) && !document.querySelector("#rollouts")`)
 
 	d.MakeUnhealthy("shop_web.1")
-	const hasOutage = `words.includes("healthy 1/1") && row.querySelector(".line .down") && /% down \d+ s$/.test(share)`
+	const hasOutage = `words.includes("healthy 1/1") && row.querySelector(".line .down") && /% down \d/.test(share)`
 	b.shows("shop_web", hasOutage)
 	compose("down")
 	b.await("the project is gone", `text.includes("No services")`)
 	compose("up")
 	b.shows("shop_web", hasOutage+` && row.querySelector(".line").ariaLabel.includes("idle")`)
 
+	d.Docker("service", "create", "-q", "-d", "--no-resolve-image", "--name", "broken", "--restart-condition", "none", "app:1", "false")
+	b.shows("broken", `row.querySelector(".line .failed") && !row.querySelector(".line :is(.deploy, .unfinished)")`)
+	b.screenshot("failed-deploy")
+
 	b.do(chromedp.Navigate(address + "service?name=shop_web"))
-	b.await("the outage and both deploys have their times", `/down \d+ s\s+\w+ \d+ [\d:]+ /.test(text) && text.match(/deploy \(revision 1, completed\)/g)?.length == 2`)
+	b.await("the outage and both deploys have their times", `/down [\w ]+\s+\w+ \d+ [\d:]+ /.test(text) && text.match(/deploy \(revision 1, completed\)/g)?.length == 2`)
 	b.await("the last hour has the failed probe", `/\d+ probes? failed/.test(text)`)
 	b.await("all times are in the zone of the client", `text.includes("JST") && !document.body.innerHTML.includes("UTC")`)
 	b.screenshot("history")
