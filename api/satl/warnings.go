@@ -26,13 +26,14 @@ type Warning struct {
 	Advice  remedy.Advice // what is wrong, and what to do about it
 }
 
-// WarningKind says what a warning is about.
+// WarningKind says what a warning is about, and so when it appears.
 type WarningKind string
 
 // The kinds of warnings.
 const (
-	WarningLasting WarningKind = "lasting" // a fact that holds as long as the service has its spec
-	WarningIgnored WarningKind = "ignored" // a setting that satld leaves out of the spec
+	WarningLasting WarningKind = "lasting" // a fact that holds as long as the service has its spec; it appears when it is new
+	WarningIgnored WarningKind = "ignored" // a setting that satld leaves out of the spec; it appears when it is new
+	WarningRollout WarningKind = "rollout" // a lasting fact about updates; it also appears with each one that replaces tasks
 	WarningChange  WarningKind = "change"  // what this request changes, or lets go on
 	WarningLoss    WarningKind = "loss"    // requests or files that this request costs the service
 )

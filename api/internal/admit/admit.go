@@ -5,6 +5,7 @@
 // Each kind of object has its file: container.go (with endpoints.go and resources.go), service.go
 // (with task.go, ports.go, labels.go and warnings.go), stack.go, network.go, image.go and swarm.go.
 // Rules for both containers and services are in checkOptions. Every service, also that of a dry run, takes the steps in change.go.
+// Its warnings are values (warning.go), and repeats.go leaves out those that are not new.
 package admit
 
 import (

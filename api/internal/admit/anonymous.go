@@ -78,14 +78,19 @@ func (c *Change) unnamedWarnings() (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("each replica of service %s has data of its own, but they would share the new mount: "+
 			"to keep them apart, put {{.Task.Slot}} into the name of its source", name))
 	}
-	if traits.OfService(next).Order != traits.ChosenStartFirst {
-		return warnings
-	}
-	if hold, held := c.traitsAfter().Held(traits.WritesUnnamed); held {
-		warnings = append(warnings, fmt.Sprintf("service %s keeps its data in %s, so updates stop it first in spite of start-first: %s",
-			name, hold.Name, giveUpUnnamed))
-	}
 	return warnings
+}
+
+// overruledOrderWarning warns if the unnamed volumes of a service keep it from the order that the user has chosen.
+func (c *Change) overruledOrderWarning() string {
+	if c.Current == nil || traits.OfService(c.identified()).Order != traits.ChosenStartFirst {
+		return ""
+	}
+	hold, held := c.traitsAfter().Held(traits.WritesUnnamed)
+	if !held {
+		return ""
+	}
+	return fmt.Sprintf("service %s keeps its data in %s, so updates stop it first in spite of start-first: %s", c.spec.Name, hold.Name, giveUpUnnamed)
 }
 
 // sharesInstead reports whether the replicas of a spec share a mount in the place of an unnamed volume.

@@ -31,12 +31,14 @@ const (
 	Part
 	// trial is Part for a service that keeps its policy.
 	trial
+	// baseline finds the warnings about the spec that a service has already.
+	baseline
 )
 
 func (p Purpose) writes() bool         { return p == Write || p == Reuse }
 func (p Purpose) startsCanaries() bool { return p == Write || p == DryRun }
 func (p Purpose) warns() bool          { return p != Draft && !p.isPart() }
-func (p Purpose) takesDefaults() bool  { return p != Reuse && p != trial }
+func (p Purpose) takesDefaults() bool  { return p != Reuse && p != trial && p != baseline }
 func (p Purpose) isPart() bool         { return p == Part || p == trial }
 
 // mayOmitNetworks reports whether a deploy may create networks that the request does not declare. The dry run of satl 0.7.0 declares none.
@@ -77,8 +79,12 @@ func (c *Change) admit(ctx context.Context) error {
 			return err
 		}
 	}
-	if c.request.purpose.warns() {
-		c.addWarnings()
+	if !c.request.purpose.warns() {
+		return nil
+	}
+	c.addWarnings()
+	if c.request.purpose != baseline {
+		c.dropRepeats(ctx)
 	}
 	return nil
 }
@@ -170,6 +176,7 @@ func (c *Change) addWarnings() {
 		c.say(satl.WarningLasting, c.claimWarnings()...)
 	}
 	c.say(satl.WarningLasting, slices.Concat(c.addressWarnings(), canaryWarnings(c.spec, c.onHost), c.encryptionWarnings())...)
+	c.say(satl.WarningRollout, c.overruledOrderWarning())
 	c.say(satl.WarningChange, slices.Concat(hostAccessWarnings(c.Current, c.Next), majorityWarnings(c.Current, c.Next))...)
 }
 

@@ -63,7 +63,7 @@ func (c *Change) admitAddresses() error {
 	}
 	c.warn(internalPorts(spec, attachments))
 	if hold, fixed := traits.OfRequest(spec).Held(traits.FixedAddress); fixed && choosesStartFirst(spec) {
-		c.say(satl.WarningLasting, fmt.Sprintf("service %s: %s, so updates stop it first in spite of start-first", spec.Name, hold))
+		c.say(satl.WarningRollout, fmt.Sprintf("service %s: %s, so updates stop it first in spite of start-first", spec.Name, hold))
 	}
 	return nil
 }

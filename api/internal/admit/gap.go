@@ -36,7 +36,7 @@ func (c *Change) gapWarning() remedy.Advice {
 	default:
 		return nil
 	}
-	if preview, err := c.Preview(); err != nil || !preview.Restarts { // the write reports the error
+	if !c.startsRollout() {
 		return nil
 	}
 	text := fmt.Sprintf("service %s has one task, which this update stops first, so any request to it fails until the new one serves. %s", c.spec.Name, why)

@@ -5,6 +5,7 @@ package admit
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -41,9 +42,8 @@ func specWarnings(spec *swarm.ServiceSpec, probe healthcheck.Policy) Warnings {
 		}
 		all = append(all, startWarning(spec, probe.Settings), graceWarning(spec), returnWarning(spec, probe.Settings))
 	}
-	all = append(all, windowWarning(spec), orderWarning(spec), rebalanceWarning(spec), sharedVolumeWarning(spec),
-		resourceWarning(spec), driverOptsWarning(spec), proxyProtocolWarning(spec, probe))
-	return advise(satl.WarningLasting, spec.Name, all...)
+	all = append(all, windowWarning(spec), rebalanceWarning(spec), resourceWarning(spec), driverOptsWarning(spec), proxyProtocolWarning(spec, probe))
+	return append(advise(satl.WarningLasting, spec.Name, all...), advise(satl.WarningRollout, spec.Name, orderWarning(spec), sharedVolumeWarning(spec))...)
 }
 
 // startWarning warns if a long interval is the only time to start that a healthcheck gives. Docker waits that
@@ -85,7 +85,7 @@ func resourceWarning(spec *swarm.ServiceSpec) remedy.Advice {
 // have an effect on single services.
 func driverOptsWarning(spec *swarm.ServiceSpec) remedy.Advice {
 	for _, n := range spec.TaskTemplate.Networks {
-		for option := range n.DriverOpts {
+		for _, option := range slices.Sorted(maps.Keys(n.DriverOpts)) {
 			if slices.Contains(fixedaddr.Options, option) {
 				continue
 			}

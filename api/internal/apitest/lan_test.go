@@ -110,10 +110,10 @@ func TestIgnoredAddressStillDeploys(t *testing.T) {
 	f.must(t, 201, "POST", "/networks/create", `{"Name":"chosen","Driver":"overlay","IPAM":{"Config":[{"Subnet":"172.20.0.0/24"}]}}`)
 	const two = `,"Mode":{"Replicated":{"Replicas":2}}`
 	id, _ := f.create(t, withAddresses("web", "chosen", "", two+`,"Labels":{"satl.ignored-keys":"networks.chosen.ipv4_address"}`))
-	for range 2 {
+	for _, isNew := range []bool{true, false} {
 		path := fmt.Sprintf("/services/%s/update?version=%d", id, f.service(t, id).Version.Index)
 		answer := into[swarm.ServiceUpdateResponse](t, f.must(t, 200, "POST", path, withAddresses("web", "chosen", `"ipv4_address":"172.20.0.5"`, two)))
-		if got := strings.Join(answer.Warnings, "\n"); !strings.Contains(got, "ipv4_address has no effect: address 172.20.0.5 is fixed") {
+		if got := strings.Join(answer.Warnings, "\n"); strings.Contains(got, "ipv4_address has no effect: address 172.20.0.5 is fixed") != isNew {
 			t.Errorf("warnings: %s", got)
 		}
 	}

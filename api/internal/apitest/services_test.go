@@ -317,8 +317,8 @@ func TestNoProbeWarning(t *testing.T) {
 		t.Errorf("logged %d times: %s", n, &logged)
 	}
 	resp := into[swarm.ServiceUpdateResponse](t, f.must(t, 200, "POST", "/services/web/update?version=1", spec))
-	if len(resp.Warnings) != 1 || resp.Warnings[0] != warning {
-		t.Errorf("update: %q", resp.Warnings)
+	if len(resp.Warnings) != 0 {
+		t.Errorf("an update repeats %q", resp.Warnings)
 	}
 	// The warnings of a rollback are about the previous spec, not the one in the
 	// request.
@@ -335,6 +335,9 @@ func TestNoProbeWarning(t *testing.T) {
 	}
 	if w := update("rollback=previous&", spec); len(w) != 0 {
 		t.Errorf("rollback to no ports: %q", w)
+	}
+	if w := update("", spec); len(w) != 1 || w[0] != warning {
+		t.Errorf("update to ports: %q", w)
 	}
 	// Warnings contain generated names too.
 	_, warnings = f.create(t, strings.Replace(strings.Replace(spec, `"Name":"web",`, "", 1), "8080", "8081", 1))
