@@ -35,7 +35,7 @@ func TestResolve(t *testing.T) {
 			Shown: &container.HealthConfig{Interval: 10 * sec, Timeout: 5 * sec, Retries: 5, StartInterval: 10 * sec}}},
 		{labels: "file=/x action=none", want: Policy{Probed: true, FirstProbe: 5 * sec, Text: "status file /x says healthy and is fresh",
 			Shown: &container.HealthConfig{Interval: 30 * sec, Timeout: 30 * sec, Retries: 3, StartInterval: 5 * sec}}},
-		{labels: "http=/x profile=off", want: Policy{Warnings: []string{"satl.health.profile is off: no probe is run"}}},
+		{labels: "http=/x profile=off", want: Policy{}},
 		{},
 	} {
 		got, err := Resolve(Spec{Healthcheck: c.hc, Labels: labelsOf(c.labels), TargetPort: c.port})

@@ -60,6 +60,12 @@ func tighten(hc *container.HealthConfig, profile Profile, retriesSet bool) (appl
 	return strings.Join(names, " ")
 }
 
+// WantsNoProbe reports whether the user has turned the healthcheck off.
+func (spec Spec) WantsNoProbe() bool {
+	hc := spec.Healthcheck
+	return hc != nil && len(hc.Test) > 0 && hc.Test[0] == "NONE" || spec.Labels[labelProfile] == Off.String()
+}
+
 // NoProbeWarning returns the warning for a service that publishes ports and has
 // no probe. published is PublishedText's. Clients may know the exact text.
 func NoProbeWarning(service, published string) string {

@@ -141,7 +141,7 @@ func (spec Spec) resolve() (s Settings, ok bool, warnings []string, err error) {
 		return Settings{}, false, warnings, nil
 	}
 	if l.profile == Off && l.kind != TCP {
-		return Settings{}, false, append(warnings, labelProfile+" is off: no probe is run"), nil
+		return Settings{}, false, warnings, nil
 	}
 	s, err = l.settings(hc, argv)
 	if err != nil {

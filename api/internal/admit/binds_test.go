@@ -16,9 +16,5 @@ func TestUpdateOrderWithBindMounts(t *testing.T) {
 		if overlaps := (derivation{ServiceSpec: spec}).mayOverlap(); overlaps == data {
 			t.Errorf("%s without an order: its tasks overlap: %t", source, overlaps)
 		}
-		spec.UpdateConfig = &swarm.UpdateConfig{Order: swarm.UpdateOrderStartFirst}
-		if warning := sharedVolumeWarning(spec).String(); (warning != "") != data {
-			t.Errorf("%s with start-first: %q", source, warning)
-		}
 	}
 }

@@ -17,6 +17,8 @@ import (
 // databaseDir matches where the usual images of PostgreSQL, MySQL and MongoDB keep their data.
 var databaseDir = regexp.MustCompile(`^(/var/lib/(postgresql(/data)?|mysql)|/var/db/(postgres|mysql)|/data/db)$`)
 
+func isDatabase(data traits.Data) bool { return databaseDir.MatchString(path.Clean(data.Mount.Target)) }
+
 // ownPGData matches the variable that gives each replica of PostgreSQL a directory of its own.
 var ownPGData = regexp.MustCompile(`^PGDATA=.*\{\{`)
 
@@ -52,8 +54,8 @@ func databaseWriters(spec *api.ServiceSpec) (dir string, writers uint64) {
 	onePerNode := d.Has(traits.HostPort) || spec.Task.Placement != nil && spec.Task.Placement.MaxReplicas == 1
 	for _, data := range d.Data {
 		ownFiles := data.Sharing == traits.Own || onePerNode && !data.OnFileServer()
-		if target := path.Clean(data.Mount.Target); data.Writable() && !ownFiles && databaseDir.MatchString(target) {
-			return target, spec.GetReplicated().Replicas
+		if data.Writable() && !ownFiles && isDatabase(data) {
+			return path.Clean(data.Mount.Target), spec.GetReplicated().Replicas
 		}
 	}
 	return "", 0

@@ -17,18 +17,17 @@ import (
 )
 
 // hostAccessWarnings warns if keys of a Compose file give a service access to its host that it has not had. Releases
-// before 0.5.0 ignore them, so the file may be unchanged. current is nil for a new service.
+// before 0.5.0 ignore them, so the file may be unchanged. A new service, for which current is nil, gets what its file asks for.
 func hostAccessWarnings(current *api.Service, next *api.ServiceSpec) []string {
-	gained, how := hostAccess(next), "gets access to its host"
-	if current != nil {
-		had := hostAccess(&current.Spec)
-		gained = slices.DeleteFunc(gained, func(key string) bool { return slices.Contains(had, key) })
-		how = "gets more access to its host than before"
+	if current == nil {
+		return nil
 	}
+	had := hostAccess(&current.Spec)
+	gained := slices.DeleteFunc(hostAccess(next), func(key string) bool { return slices.Contains(had, key) })
 	if len(gained) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("service %s %s: %s", next.Annotations.Name, how, strings.Join(gained, ", "))}
+	return []string{fmt.Sprintf("service %s gets more access to its host than before: %s", next.Annotations.Name, strings.Join(gained, ", "))}
 }
 
 // hostAccess lists the keys that weaken the isolation of a service's tasks.

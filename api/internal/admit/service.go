@@ -74,7 +74,7 @@ func Spec(spec *swarm.ServiceSpec, images Images) (Result, error) {
 }
 
 // admitHealth validates the probe. A service that publishes a port gets tighter
-// probe defaults, or a warning if it has no probe. Further warnings are about
+// probe defaults, or a warning if it neither has a probe nor declines one. Further warnings are about
 // settings that cannot work together.
 func admitHealth(spec *swarm.ServiceSpec, images Images) (Result, error) {
 	c := spec.TaskTemplate.ContainerSpec
@@ -96,7 +96,7 @@ func admitHealth(spec *swarm.ServiceSpec, images Images) (Result, error) {
 		a.Assumed = inherits
 	}
 	var unprobed remedy.Advice
-	if a.Published != "" && !probe.Probed {
+	if a.Published != "" && !probe.Probed && !probeSpec(spec).WantsNoProbe() {
 		unprobed = noProbeWarning(spec, a.Published, image)
 	}
 	ofImage := slices.Concat(missingParamWarnings(c.Image, image.Labels, c.Labels, nil), anonymousVolumeWarnings(spec, image.Volumes), imageConfigWarnings(spec, image))

@@ -233,6 +233,7 @@ func TestAdmitPublished(t *testing.T) {
 		{"no port", `{"Test":["CMD","x"]}`, `[]`, 0, 0, 0, "", "", ""},
 		{"no probe", `null`, `[{"TargetPort":80,"PublishedPort":8080}]`, 0, 0, 0, "", "8080->80/tcp",
 			healthcheck.NoProbeWarning("web", "8080->80/tcp")},
+		{"turned off", `{"Test":["NONE"]}`, `[{"TargetPort":80,"PublishedPort":8080}]`, 0, 0, 0, "", "8080->80/tcp", ""},
 		{"inherit", `{"Test":[""]}`, `[{"TargetPort":80,"PublishedPort":8080}]`, 0, 0, 0, "", "8080->80/tcp",
 			healthcheck.NoProbeWarning("web", "8080->80/tcp")},
 	} {

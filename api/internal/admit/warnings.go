@@ -25,11 +25,6 @@ import (
 	"satld/swarmspec"
 )
 
-// longGrace is the longest stop grace period for which a service with a probe gets no
-// warning. An unhealthy task that ignores its stop signal is withdrawn at once, but
-// replaced only after the grace period.
-const longGrace = 60 * time.Second
-
 // specWarnings returns warnings about valid specs that cannot work as written.
 func specWarnings(spec *swarm.ServiceSpec, probe healthcheck.Policy) Warnings {
 	var all []remedy.Advice
@@ -40,7 +35,7 @@ func specWarnings(spec *swarm.ServiceSpec, probe healthcheck.Policy) Warnings {
 		if !policy.Of(spec.Labels).Derived.Has(policy.RollbackMonitor) {
 			all = append(all, monitorWarning(spec, "rollback", remedy.RollbackMonitor, spec.RollbackConfig, probe.Settings))
 		}
-		all = append(all, startWarning(spec, probe.Settings), graceWarning(spec), returnWarning(spec, probe.Settings))
+		all = append(all, startWarning(spec, probe.Settings), returnWarning(spec, probe.Settings))
 	}
 	all = append(all, windowWarning(spec), rebalanceWarning(spec), resourceWarning(spec), driverOptsWarning(spec), proxyProtocolWarning(spec, probe))
 	return append(advise(satl.WarningLasting, spec.Name, all...), advise(satl.WarningRollout, spec.Name, orderWarning(spec), sharedVolumeWarning(spec))...)
@@ -206,14 +201,19 @@ func rebalanceWarning(spec *swarm.ServiceSpec) remedy.Advice {
 	return ask(spec, text, startFirst)
 }
 
-// sharedVolumeWarning warns if order start-first runs two tasks with the same data.
+// sharedVolumeWarning warns if order start-first runs two tasks with the files of one database. With other data, the user
+// has chosen the overlap, and the description of the service says what it means.
 func sharedVolumeWarning(spec *swarm.ServiceSpec) remedy.Advice {
-	data, writes := traits.OfRequest(spec).Written()
-	if !writes || traits.RequestLifetime(spec).IsJob() || !startsFirst(spec.UpdateConfig) && !startsFirst(spec.RollbackConfig) {
+	if traits.RequestLifetime(spec).IsJob() || !startsFirst(spec.UpdateConfig) && !startsFirst(spec.RollbackConfig) {
+		return nil
+	}
+	all := traits.OfRequest(spec).Data
+	i := slices.IndexFunc(all, func(data traits.Data) bool { return data.Exclusive() && isDatabase(data) })
+	if i < 0 {
 		return nil
 	}
 	text := fmt.Sprintf("service %s: with order start-first, an update runs two tasks with %s at the same time, which damages most databases: "+
-		"mount it with :ro if they only read it, or stop the old task first", spec.Name, dataName(data))
+		"mount it with :ro if they only read it, or stop the old task first", spec.Name, dataName(all[i]))
 	return ask(spec, text, stopFirstAlways(spec)...)
 }
 
@@ -237,18 +237,4 @@ func dataName(data traits.Data) string {
 
 func startsFirst(c *swarm.UpdateConfig) bool {
 	return c != nil && c.Order == swarm.UpdateOrderStartFirst
-}
-
-// graceWarning warns about a long stop grace period.
-func graceWarning(spec *swarm.ServiceSpec) remedy.Advice {
-	grace := StopGrace(spec)
-	if grace <= longGrace {
-		return nil
-	}
-	if grace == Never {
-		return remedy.Sayf("service %s: an unhealthy task that ignores its stop signal is never replaced, because a negative stop grace period has no end "+
-			"(it is out of traffic at once)", spec.Name)
-	}
-	return remedy.Sayf("service %s: an unhealthy task that ignores its stop signal is replaced only after the stop grace period of %v "+
-		"(it is out of traffic at once)", spec.Name, grace)
 }

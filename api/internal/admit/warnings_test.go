@@ -13,12 +13,9 @@ func TestSpecWarnings(t *testing.T) {
 		probe  = `"ContainerSpec":{"Image":"bb:1","Healthcheck":{"Test":["CMD","x"],"Interval":15000000000,"Timeout":5000000000,"Retries":3}}`
 		boots  = `"ContainerSpec":{"Image":"bb:1","Healthcheck":{"Test":["CMD","x"],"Interval":15000000000,"Retries":3,"StartPeriod":30000000000}}`
 		none   = `"ContainerSpec":{"Image":"bb:1"}`
-		volume = `"ContainerSpec":{"Image":"bb:1","Mounts":[{"Type":"volume","Source":"data","Target":"/data"}]}`
+		volume = `"ContainerSpec":{"Image":"bb:1","Mounts":[{"Type":"volume","Source":"data","Target":"/data/db"}]}`
 	)
 	service := func(task, rest string) string { return `{"Name":"web","TaskTemplate":{` + task + `}` + rest + `}` }
-	grace := func(health, ns string) string {
-		return service(`"ContainerSpec":{"Image":"bb:1","StopGracePeriod":`+ns+health+`}`, "")
-	}
 	const healthcheck = `,"Healthcheck":{"Test":["CMD","x"]}`
 	hostPort := func(mode, port string) string {
 		return `,"EndpointSpec":{"Ports":[{"Protocol":"tcp","TargetPort":80,"PublishMode":"` + mode + `","PublishedPort":` + port + `}]}`
@@ -70,10 +67,9 @@ func TestSpecWarnings(t *testing.T) {
 
 		{"start-first and a volume", service(volume, `,"UpdateConfig":{"Order":"start-first"}`), []string{"two tasks with volume data at the same time", "--update-order stop-first"}},
 		{"stop-first and a volume", service(volume, `,"UpdateConfig":{"Order":"stop-first"}`), nil},
+		{"start-first and a volume without a database", service(strings.Replace(volume, "/data/db", "/data", 1), `,"UpdateConfig":{"Order":"start-first"}`), nil},
 
-		{"grace", grace(healthcheck, "61000000000"), []string{"stop grace period of 1m1s"}},
-		{"grace of a minute", grace(healthcheck, "60000000000"), nil},
-		{"grace without a probe", grace("", "3600000000000"), nil},
+		{"a long grace period", service(`"ContainerSpec":{"Image":"bb:1","StopGracePeriod":3600000000000`+healthcheck+`}`, ""), nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a, err := Spec(specOf(t, c.spec), nil)

@@ -74,7 +74,7 @@ func TestDryRunWarnsLikeTheDeploy(t *testing.T) {
 		"is in use by a process":        {next: shopService{spec: publishes(busyPort, "ingress")}},
 		"jail www":                      {next: shopService{spec: publishes(claimedPort, "ingress")}},
 		"ports are discarded":           {next: shopService{task: inNetwork("host"), spec: publishes(8080, "host")}},
-		"gets access to its host":       {next: shopService{task: inNetwork("host")}},
+		"gets more access to its host":  {before: &shopService{}, next: shopService{task: inNetwork("host")}},
 		"each canary needs a free node": {next: shopService{labels: `"satl.update.canaries":"1",`, spec: publishes(8080, "host")}},
 		"does not have the device": {
 			next: shopService{container: `"Labels":{"satl.options":"{\"devices\":[{\"PathOnHost\":\"/dev/absent\",\"PathInContainer\":\"/dev/absent\",\"CgroupPermissions\":\"rwm\"}]}"},`},

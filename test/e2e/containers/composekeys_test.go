@@ -43,7 +43,7 @@ func TestComposeKeys(t *testing.T) {
 	file := filepath.Join(d.Dir, "compose.yaml")
 	harness.WriteFile(t, file, keysProject)
 	compose := "compose -f " + file
-	d.ExpectSatl(0, "service keys_edge gets access to its host: network_mode host", compose+" up --wait-timeout 2m")
+	d.ExpectSatl(0, "", compose+" up --wait-timeout 2m")
 	for command, want := range map[string]string{
 		"web grep /dev/shm /proc/mounts":     "size=131072k",
 		"web stat -c %F /dev/naught":         "character special file",

@@ -198,7 +198,7 @@ var brokenProjects = []brokenProject{
 	},
 	{
 		name: "shared", settings: settings{remedy.UpdateOrder, remedy.RollbackOrder}, says: "damages most databases", warns: true,
-		web: `{volumes: ["DIR:/data"], deploy: {update_config: {order: start-first}, rollback_config: {order: start-first}}}`,
+		web: `{volumes: ["DIR:/data/db"], deploy: {update_config: {order: start-first}, rollback_config: {order: start-first}}}`,
 	},
 }
 
