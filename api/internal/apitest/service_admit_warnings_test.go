@@ -96,3 +96,33 @@ func TestDeployHasWarningsAsData(t *testing.T) {
 		t.Errorf("%+v has the line %q and the YAML\n%s", w, got.Warnings[0], yaml)
 	}
 }
+
+func TestUpdateThatABindMountInterruptsWarns(t *testing.T) {
+	mount := func(fields string) string { return `"Mounts":[{"Type":"bind","Source":"/srv/site",` + fields + `}],` }
+	writable, port := mount(`"Target":"/site"`), publishes(8080, "ingress")
+	for name, c := range map[string]struct {
+		service shopService
+		warns   bool
+	}{
+		"writable":       {shopService{container: writable, spec: port}, true},
+		"in a project":   {shopService{container: writable, spec: port, labels: ofCompose}, true},
+		"read-only":      {shopService{container: mount(`"Target":"/site","ReadOnly":true`), spec: port}, false},
+		"a database":     {shopService{container: mount(`"Target":"/var/lib/mysql"`), spec: port}, false},
+		"no clients":     {shopService{container: writable}, false},
+		"two replicas":   {shopService{container: writable, spec: port + withReplicas(2)}, false},
+		"stop-first":     {shopService{container: writable, spec: port + `"UpdateConfig":{"Order":"stop-first"},`}, false},
+		"start-first":    {shopService{container: writable, spec: port + `"UpdateConfig":{"Order":"start-first"},`}, false},
+		"without preset": {shopService{container: writable, spec: port, labels: withNone}, false},
+	} {
+		f, s := newFixture(t), c.service
+		id, _ := f.create(t, s.named("web"))
+		f.runTasks(t, id, 1)
+		if got := f.updateTo(t, id, s); got != "" {
+			t.Errorf("%s, unchanged: %s", name, got)
+		}
+		s.container += `"Env":["RELEASE=2"],`
+		if got := f.updateTo(t, id, s); strings.Contains(got, "until the new one serves. It can write to /srv/site.") != c.warns || !c.warns && got != "" {
+			t.Errorf("%s: %q", name, got)
+		}
+	}
+}
