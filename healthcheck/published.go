@@ -10,6 +10,7 @@ import (
 	"github.com/docker/docker/api/types/container"
 
 	"satld/internal/host/platform"
+	"satld/internal/model/policy"
 )
 
 // TightenSpec fills in the unset timings of a service that publishes a port, with
@@ -66,16 +67,19 @@ func (spec Spec) WantsNoProbe() bool {
 	return hc != nil && len(hc.Test) > 0 && hc.Test[0] == "NONE" || spec.Labels[labelProfile] == Off.String()
 }
 
-// NoProbeWarning returns the warning for a service that publishes ports and has
-// no probe. published is PublishedText's. Clients may know the exact text.
-func NoProbeWarning(service, published string) string {
+// NoProbeWarning returns the warning for a service that publishes ports and has no probe. published is
+// PublishedText's. With the zero rules it has the specification's words, which clients may know.
+func NoProbeWarning(service, published string, rules policy.Traffic) string {
+	text := fmt.Sprintf("service %s publishes %s and has no healthcheck: ", service, published)
+	if rules.WatchesSockets {
+		return text + "a task that listens gets traffic, even if it hangs or answers with errors"
+	}
 	unit := "container"
 	if platform.OS == "freebsd" {
 		unit = "jail"
 	}
-	return fmt.Sprintf("service %s publishes %s and has no healthcheck: its tasks are published "+
-		"as soon as the %s starts, before the workload can answer, and stay published "+
-		"while a dead container keeps its share of the traffic", service, published, unit)
+	return text + "its tasks are published as soon as the " + unit + " starts, before the workload can answer, and stay published " +
+		"while a dead container keeps its share of the traffic"
 }
 
 // PublishedPort is one published port of a service.

@@ -25,7 +25,7 @@ const jailAnnotation = "org.freebsd.jail."
 
 // noProbeWarning warns about a service that publishes ports and has no probe. It suggests one if it can.
 func noProbeWarning(spec *swarm.ServiceSpec, published string, image v1.Config) remedy.Advice {
-	text := healthcheck.NoProbeWarning(spec.Name, published)
+	text := healthcheck.NoProbeWarning(spec.Name, published, policy.Of(spec.Labels).Traffic)
 	if hint := probeSpec(spec).InheritHint(image.Healthcheck); hint != "" {
 		return ask(spec, text+hint, remedy.ProbeInherit.On())
 	}
@@ -43,7 +43,6 @@ func noProbeWarning(spec *swarm.ServiceSpec, published string, image v1.Config) 
 }
 
 // portToProbe returns the first TCP port of a service from a file, unless the file has said something about probes.
-// Other services keep the warning in the words that their clients may know.
 func portToProbe(spec *swarm.ServiceSpec) (port uint32, found bool) {
 	c := spec.TaskTemplate.ContainerSpec
 	disabled := c.Healthcheck != nil && len(c.Healthcheck.Test) > 0

@@ -45,7 +45,7 @@ func TestWarningsAppearWhenTheyAreNew(t *testing.T) {
 		service    shopService
 		ofRollouts bool
 	}{
-		{says: "has no healthcheck", service: shopService{spec: publishes(8080, "ingress")}},
+		{says: "has no healthcheck", service: shopService{container: `"Labels":{"satl.health.inherit":"false"},`, spec: publishes(8080, "ingress")}},
 		{says: "which does not exist yet", service: shopService{labels: `"satl.health.requires":"db",`}},
 		{says: "did you mean", service: shopService{labels: `"satl.trafic.drain":"1s",`}},
 		{says: "update monitor 1s", service: shopService{container: probedService("").container, spec: `"UpdateConfig":{"Monitor":1000000000},`}},

@@ -18,7 +18,6 @@ import (
 	engine "satld/api"
 	"satld/cluster/objects"
 	"satld/executor"
-	"satld/healthcheck"
 	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
@@ -308,7 +307,7 @@ func TestNoProbeWarning(t *testing.T) {
 	var logged bytes.Buffer
 	f := newFixture(t, func(c *engine.Config) { c.Logger = slog.New(slog.NewTextHandler(&logged, nil)) })
 	const spec = `{"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"bb:1"}},"EndpointSpec":{"Ports":[{"Protocol":"tcp","TargetPort":80,"PublishedPort":8080}]}}`
-	warning := healthcheck.NoProbeWarning("web", "8080->80/tcp")
+	const warning = "service web publishes 8080->80/tcp and has no healthcheck: a task that listens gets traffic, even if it hangs or answers with errors"
 	_, warnings := f.create(t, spec)
 	if len(warnings) != 1 || warnings[0] != warning {
 		t.Errorf("create: %q", warnings)
