@@ -55,7 +55,7 @@ func (p *Plan) planNetworks(ctx context.Context, file *composetypes.Config, decl
 			if err := checkSharedNetwork(p.networkKey(file, n.Name), n, wanted.CreateOptions); err != nil {
 				return existing, err
 			}
-			p.daemon.warn("network %s was not created for this project, and keeps its settings: declare it with 'external: true' if you mean to share it", n.Name)
+			p.lasting = append(p.lasting, "network "+n.Name+" was not created for this project, and keeps its settings: declare it with 'external: true' if you mean to share it")
 		default:
 			existing.own = append(existing.own, n)
 			if err := p.checkOwnNetwork(p.networkKey(file, n.Name), n, wanted.CreateOptions); err != nil {

@@ -94,6 +94,10 @@ type Plan struct {
 
 	secrets, configs *files
 
+	// lasting has the warnings about networks and volumes that hold for every deploy of the file. They bear on where
+	// new tasks run, so only a deploy that changes a service prints them.
+	lasting []string
+
 	missing  []string
 	atomic   bool
 	compose  bool   // see Stack.Compose
@@ -166,7 +170,7 @@ func checkedPlan(ctx context.Context, d Daemon, stack Stack) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := p.warnOfSeparation(ctx, existing, checked.Services); err != nil {
+	if err := p.noteSeparation(ctx, existing, checked.Services); err != nil {
 		return nil, err
 	}
 	return p, p.checkVolumes(ctx, stack.File)
@@ -199,6 +203,16 @@ func (p *Plan) describeWarnings(ctx context.Context) error {
 	return err
 }
 
+// printLasting prints Plan.lasting, once it is known which services change.
+func (p *Plan) printLasting() {
+	if !slices.ContainsFunc(p.Services, func(s *Service) bool { return !s.unchanged }) {
+		return
+	}
+	for _, warning := range p.lasting {
+		p.daemon.warn("%s", warning)
+	}
+}
+
 // Describe prints what the deploy would change.
 func (p *Plan) Describe(ctx context.Context) error {
 	d := p.daemon
@@ -211,11 +225,12 @@ func (p *Plan) Describe(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("preview the update of service %s: %w", s.Name, err)
 		}
-		previews[s] = preview
+		previews[s], s.unchanged = preview, len(preview.Changes) == 0 && !preview.Restarts
 	}
 	if err := p.describeWarnings(ctx); err != nil {
 		return err
 	}
+	p.printLasting()
 	for _, s := range p.orphans {
 		d.say("Would remove service %s", s.Spec.Name)
 	}

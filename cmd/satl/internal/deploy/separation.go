@@ -14,17 +14,15 @@ import (
 	"satld/internal/model/volumeapi"
 )
 
-// warnOfSeparation warns about what tasks share on one machine, but not on several.
-func (p *Plan) warnOfSeparation(ctx context.Context, existing existingNetworks, specs []swarm.ServiceSpec) error {
+// noteSeparation notes warnings about what tasks share on one machine, but not on several.
+func (p *Plan) noteSeparation(ctx context.Context, existing existingNetworks, specs []swarm.ServiceSpec) error {
 	warnings := separated(existing, p.networks, specs)
 	if len(warnings) == 0 {
 		return nil
 	}
 	nodes, err := p.daemon.NodeList(ctx, swarm.NodeListOptions{})
 	if len(nodes) > 1 {
-		for _, w := range warnings {
-			p.daemon.warn("%s", w)
-		}
+		p.lasting = append(p.lasting, warnings...)
 	}
 	return err
 }

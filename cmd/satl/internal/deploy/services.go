@@ -33,6 +33,7 @@ type Service struct {
 	recreated bool // they are replaced on request
 	replaced  bool // they are replaced for a reason of its own, and not just with a dependency
 	repeated  bool // they have exited, and start again
+	unchanged bool // the deploy leaves it as it is
 }
 
 // WasStopped reports whether the deployed service is stopped or scaled to 0, although the plan has it run.
@@ -185,15 +186,15 @@ func (p *Plan) announce(ctx context.Context, s *Service) (err error) {
 	if s.repeated {
 		preview.Changes = append(preview.Changes, "it has exited, and starts again")
 	}
-	unchanged := previewErr == nil && len(preview.Changes) == 0 && !preview.Restarts && !s.forced
+	s.unchanged = previewErr == nil && len(preview.Changes) == 0 && !preview.Restarts && !s.forced
 	switch forPerson := display.Of(d.Out).Terminal; {
-	case forPerson && unchanged:
+	case forPerson && s.unchanged:
 		d.say("Service %s is unchanged", s.Name)
 	case forPerson:
 		d.say("Updating service %s", s.Name)
 	default:
 		d.say("Updating service %s (id: %s)", s.Name, s.ID) // as with docker, scripts find the ID of each service here
-		if unchanged {
+		if s.unchanged {
 			d.say("  no changes")
 		}
 	}

@@ -50,6 +50,7 @@ func (p *Plan) Announce(ctx context.Context) error {
 			return fmt.Errorf("deploy service %s: %w", s.Name, err)
 		}
 	}
+	p.printLasting()
 	return nil
 }
 
