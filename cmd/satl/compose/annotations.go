@@ -3,11 +3,10 @@
 package compose
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/sirupsen/logrus"
 
 	"satld/internal/model/taskopts"
 )
@@ -41,7 +40,8 @@ func (p *Project) AdaptTo(system string) {
 		for _, param := range p.annotated[s.Name] {
 			delete(s.Labels, jailLabel+param)
 			s.Deploy.Labels = taskopts.AddIgnored(s.Deploy.Labels, "annotations")
-			logrus.Warnf("services.%s.annotations: %s%s has no effect on %s", s.Name, jailAnnotation, param, system)
+			text := fmt.Sprintf("services.%s.annotations: %s%s has no effect on %s", s.Name, jailAnnotation, param, system)
+			p.known.warn(fileWarning{s.Name, "annotations", text})
 		}
 	}
 }

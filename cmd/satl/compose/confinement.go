@@ -23,7 +23,7 @@ var confiningKeys = []string{"cgroup_parent", "ipc", "network_mode", "security_o
 
 // confineStack passes the keys that confine the tasks of a stack file on to the daemon, which applies or refuses them.
 // It returns warnings about their other values, which stay without effect. dir has the seccomp profiles.
-func confineStack(stack *stacktypes.Config, dir string) (warnings []string, _ error) {
+func confineStack(stack *stacktypes.Config, dir string) (warnings []fileWarning, _ error) {
 	for i := range stack.Services {
 		s := &stack.Services[i]
 		ignored, err := confineService(stack, s, dir)
@@ -32,7 +32,7 @@ func confineStack(stack *stacktypes.Config, dir string) (warnings []string, _ er
 		}
 		for _, key := range slices.Compact(ignored) {
 			s.Deploy.Labels = taskopts.AddIgnored(s.Deploy.Labels, key)
-			warnings = append(warnings, "services."+s.Name+"."+key+onlyInProjects)
+			warnings = append(warnings, noEffect(s.Name, key, onlyInProjects))
 		}
 	}
 	return warnings, nil

@@ -58,14 +58,14 @@ func (p *Project) setNetworkMode(s *types.ServiceConfig) {
 		for _, name := range slices.Sorted(maps.Keys(s.Sysctls)) {
 			if strings.HasPrefix(name, "net.") {
 				delete(s.Sysctls, name)
-				warnIgnored(s, "sysctls."+name, "with network_mode: host; set it on the host")
+				p.warnIgnored(s, "sysctls."+name, "with network_mode: host; set it on the host")
 			}
 		}
 	case network.NetworkNone: // a spec cannot name it: see taskopts.Options
 		p.joinPredefined(s, network.NetworkBridge)
 		if len(s.Ports) > 0 {
 			s.Ports = nil
-			warnIgnored(s, "ports", "with network_mode: none")
+			p.warnIgnored(s, "ports", "with network_mode: none")
 		}
 	case network.NetworkDefault, network.NetworkBridge: // the project's network stands in for the node's
 		s.NetworkMode = ""

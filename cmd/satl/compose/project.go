@@ -34,6 +34,7 @@ type Project struct {
 	annotated   map[string][]string // see labelAnnotations
 	unprotected map[string]error    // by network: see CheckNetworks
 	lines       *fileline.Files
+	known       Known
 	extras
 }
 
@@ -82,7 +83,7 @@ func (s *Source) load(ctx context.Context, services []string) (*Project, error) 
 		why, _, _ = strings.Cut(why, "\n")
 	}
 	logrus.Warnf("the file is read as by 'satl stack deploy', because Compose refuses it: %s", why)
-	warn(warnings)
+	s.Known.warn(warnings...)
 	return p, nil
 }
 
@@ -129,7 +130,7 @@ func (s *Source) loadModel(ctx context.Context, services []string) (_ *types.Pro
 // translate passes a model through docker's loader of stack files, whose schema refuses every key that is not
 // handled on the way.
 func (s *Source) translate(model *types.Project) (*Project, error) {
-	p := &Project{Name: s.Name, model: model}
+	p := &Project{Name: s.Name, model: model, known: s.Known}
 	if err := p.adaptModel(); err != nil {
 		return nil, err
 	}
@@ -142,16 +143,16 @@ func (s *Source) translate(model *types.Project) (*Project, error) {
 		p.adaptBuilds(file)
 		p.asStackKeys(file)
 	}
-	var warnings []string
+	var warnings []fileWarning
 	if p.Stack, warnings, err = s.loadStack(text, prepare); err != nil {
 		return nil, err
 	}
-	warn(warnings)
+	s.Known.warn(warnings...)
 	return p, p.addExtras()
 }
 
 // loadStack loads a stack file. With prepare, the text is a model, whose variables are already replaced.
-func (s *Source) loadStack(text []byte, prepare func(mapping)) (*stacktypes.Config, []string, error) {
+func (s *Source) loadStack(text []byte, prepare func(mapping)) (*stacktypes.Config, []fileWarning, error) {
 	file, err := stackloader.ParseYAML(text)
 	if err != nil {
 		return nil, nil, err
@@ -189,10 +190,4 @@ func (p *Project) Locate(err error) error { return p.lines.OfDeploy(err) }
 func (p *Project) Defines(name string) bool {
 	_, disabled := p.model.DisabledServices[name]
 	return disabled || p.Selects(name)
-}
-
-func warn(warnings []string) {
-	for _, w := range warnings {
-		logrus.Warn(w)
-	}
 }

@@ -43,6 +43,8 @@ type Source struct {
 	Checkout checkout.Checkout
 	// Scale overrides the replicas of services in Load.
 	Scale map[string]int
+	// Known, if it is set, keeps Load from repeating the warnings about keys without effect.
+	Known Known
 
 	details  types.ConfigDetails
 	profiles []string

@@ -33,6 +33,7 @@ type StackOptions struct {
 	Name              string
 	Files             []string // default: DefaultFile
 	SkipInterpolation bool
+	Known             Known // optional
 }
 
 // Load reads the files as docker's `stack deploy` does. If that refuses them, they are read as a Compose project.
@@ -58,12 +59,12 @@ func (o StackOptions) Load(ctx context.Context, stdin io.Reader) (*Project, erro
 		if !lacksFile && refusal.Error() != err.Error() {
 			refusal = fmt.Errorf("as a stack file: %w\nas a Compose project: %w", refusal, err)
 		}
-		warnings = append(warnings, fmt.Sprint("the file is no Compose project: ", err))
+		warnings = append(warnings, fileWarning{text: fmt.Sprint("the file is no Compose project: ", err)})
 	}
 	if stack == nil { // else only images are missing, which `stack config` does not need
 		return nil, refusal
 	}
-	warn(warnings)
+	o.Known.warn(warnings...)
 	return stack, nil
 }
 
@@ -83,10 +84,11 @@ func (o StackOptions) asProject(ctx context.Context, stdin io.Reader) (*Project,
 	if err != nil {
 		return nil, err
 	}
+	source.Known = o.Known
 	return source.Load(ctx, nil)
 }
 
-func (o StackOptions) asStack(names []string, stdin io.Reader, lines *fileline.Files) (_ *Project, warnings []string, _ error) {
+func (o StackOptions) asStack(names []string, stdin io.Reader, lines *fileline.Files) (_ *Project, warnings []fileWarning, _ error) {
 	files, warnings, err := stackFiles(names, stdin, lines)
 	if err != nil {
 		return nil, nil, err
@@ -182,9 +184,9 @@ func stackDir(file string) (string, error) {
 const onlyInProjects = " has no effect in a stack file: 'satl compose up' applies it"
 
 // droppedByStacks returns a warning for each key that docker's stacks accept and ignore, and adds it to those of its service.
-func droppedByStacks(file mapping, ignored map[string][]string) (warnings []string) {
+func droppedByStacks(file mapping, ignored map[string][]string) (warnings []fileWarning) {
 	inProjects := append(taskopts.Keys(), "build", "container_name", "external_links", "oom_score_adj")
-	each(file, "services.*", func(services mapping, name, at string) {
+	each(file, "services.*", func(services mapping, name, _ string) {
 		service, _ := services[name].(mapping)
 		for _, key := range slices.Concat(stacktypes.UnsupportedProperties, []string{"container_name", "oom_score_adj", "tmpfs"}) {
 			if service[key] == nil || key == "restart" || slices.Contains(confiningKeys, key) { // docker's conversion applies restart all the same
@@ -194,10 +196,10 @@ func droppedByStacks(file mapping, ignored map[string][]string) (warnings []stri
 			if slices.Contains(inProjects, key) {
 				effect = onlyInProjects
 			}
-			warnings, ignored[name] = append(warnings, at+"."+key+effect), append(ignored[name], key)
+			warnings, ignored[name] = append(warnings, noEffect(name, key, effect)), append(ignored[name], key)
 		}
 		each(service, "volumes.*.tmpfs.mode", func(_ mapping, _, path string) {
-			warnings, ignored[name] = append(warnings, at+"."+path+onlyInProjects), append(ignored[name], path)
+			warnings, ignored[name] = append(warnings, noEffect(name, path, onlyInProjects)), append(ignored[name], path)
 		})
 	})
 	return warnings

@@ -25,7 +25,7 @@ type mapping = map[string]any
 
 // stackFiles returns files, or stdin for "-", as docker's loader accepts them. In several files, only the addresses
 // of ports are rewritten. Variables are left to docker, except in those ports.
-func stackFiles(names []string, stdin io.Reader, lines *fileline.Files) (files []mapping, warnings []string, err error) {
+func stackFiles(names []string, stdin io.Reader, lines *fileline.Files) (files []mapping, warnings []fileWarning, err error) {
 	files = make([]mapping, len(names))
 	for i, name := range names {
 		text, err := readComposeFile(name, stdin, lines)
@@ -65,7 +65,7 @@ func mergeAddresses(files []mapping) error {
 
 // asStackFile replaces what Compose and SatL accept in a file, but docker's stacks do not. It returns warnings about
 // keys without effect. Values of the wrong type stay, for docker's loader to refuse.
-func asStackFile(file mapping, env template.Mapping) (warnings []string, err error) {
+func asStackFile(file mapping, env template.Mapping) (warnings []fileWarning, err error) {
 	delete(file, "name")
 	services, _ := file["services"].(mapping)
 	order := func(service mapping) (string, error) { return dependenciesAsOrder(service, services) }
@@ -82,8 +82,9 @@ func asStackFile(file mapping, env template.Mapping) (warnings []string, err err
 			if warning == "" {
 				continue
 			}
-			warnings = append(warnings, "services."+name+"."+warning)
-			noteIgnored(service, warning)
+			key, effect, _ := strings.Cut(warning, " ")
+			warnings = append(warnings, noEffect(name, key, " "+effect))
+			noteIgnored(service, key)
 		}
 		if err := addressesAsLabel(env, service); err != nil {
 			return nil, inService(name, err)
@@ -135,16 +136,16 @@ func dropBuild(service mapping) (warning string, err error) {
 // dependenciesAsOrder replaces depends_on by depends.LabelAfter. Only service_healthy waits, because a service that
 // merely has to be started may need this one to become healthy.
 func dependenciesAsOrder(service, services mapping) (warning string, err error) {
-	const noEffect = "depends_on has no effect without a condition such as service_healthy, or with required: false"
+	const ignored = "depends_on has no effect without a condition such as service_healthy, or with required: false"
 	long, ok := service["depends_on"].(mapping)
 	if !ok && service["depends_on"] != nil {
-		warning = noEffect
+		warning = ignored
 	}
 	delete(service, "depends_on")
 	for _, name := range slices.Sorted(maps.Keys(long)) {
 		switch on, _ := long[name].(mapping); {
 		case on["condition"] == nil, on["condition"] == "service_started", on["required"] == false:
-			warning = noEffect
+			warning = ignored
 		case on["condition"] != "service_healthy":
 			return "", at("depends_on."+name).Errorf("condition %v is not supported in a stack file", on["condition"])
 		case services[name] == nil:

@@ -5,7 +5,6 @@ package compose
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	stacktypes "github.com/docker/cli/cli/compose/types"
@@ -21,9 +20,29 @@ var unusedKeys = slices.Concat(stacktypes.UnsupportedProperties, []string{
 	"volumes.*.volume.labels",
 })
 
+// Known reports whether an earlier deploy has warned that a key of a service has no effect.
+type Known func(service, key string) bool
+
+// fileWarning is a warning about a file. One about a service's key without effect has their names too.
+type fileWarning struct{ service, key, text string }
+
+// noEffect returns the warning about a key of a service. effect is the rest of its sentence.
+func noEffect(service, key, effect string) fileWarning {
+	return fileWarning{service, key, "services." + service + "." + key + effect}
+}
+
+// warn logs the warnings that are new. Without a Known, all are.
+func (known Known) warn(warnings ...fileWarning) {
+	for _, w := range warnings {
+		if known == nil || w.key == "" || !known(w.service, w.key) {
+			logrus.Warn(w.text)
+		}
+	}
+}
+
 // dropUnused removes the keys without effect and returns the warnings.
-func dropUnused(file mapping) (warnings []string) {
-	each(file, "services.*", func(services mapping, name, at string) {
+func dropUnused(file mapping) (warnings []fileWarning) {
+	each(file, "services.*", func(services mapping, name, _ string) {
 		service, _ := services[name].(mapping)
 		for _, pattern := range unusedKeys {
 			if pattern == "build" || pattern == "restart" || slices.Contains(confiningKeys, pattern) { // asStackFile and confineStack handle them
@@ -32,28 +51,27 @@ func dropUnused(file mapping) (warnings []string) {
 			each(service, pattern, func(parent mapping, key, path string) {
 				delete(parent, key)
 				noteIgnored(service, path)
-				warnings = append(warnings, at+"."+path+" has no effect on a service")
+				warnings = append(warnings, noEffect(name, path, " has no effect on a service"))
 			})
 		}
 	})
 	for _, pattern := range []string{"gateway", "ip_range", "aux_addresses"} {
 		each(file, "networks.*.ipam.config.*."+pattern, func(parent mapping, key, path string) {
 			delete(parent, key)
-			warnings = append(warnings, path+" has no effect on a network that spans nodes")
+			warnings = append(warnings, fileWarning{text: path + " has no effect on a network that spans nodes"})
 		})
 	}
 	return warnings
 }
 
-// noteIgnored keeps a key without effect visible in the status of its service. A warning that begins with the key will do.
-func noteIgnored(service mapping, warning string) {
-	key, _, _ := strings.Cut(warning, " ")
+// noteIgnored keeps a key without effect visible in the status of its service.
+func noteIgnored(service mapping, key string) {
 	addToLabel(section(service, "deploy"), taskopts.LabelIgnored, key)
 }
 
 // warnIgnored warns that a key of a model's service has no effect, and keeps that visible in its status.
-func warnIgnored(s *types.ServiceConfig, key, when string) {
-	logrus.Warnf("services.%s.%s has no effect %s", s.Name, key, when)
+func (p *Project) warnIgnored(s *types.ServiceConfig, key, when string) {
+	p.known.warn(noEffect(s.Name, key, " has no effect "+when))
 	s.Deploy = cmp.Or(s.Deploy, &types.DeployConfig{})
 	s.Deploy.Labels = taskopts.AddIgnored(s.Deploy.Labels, key)
 }

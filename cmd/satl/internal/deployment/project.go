@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/docker/api/types/swarm"
@@ -100,6 +101,20 @@ func checkKeepsOptions(p *compose.Project, deployed []swarm.Service) error {
 // StackServices returns the deployed services of a stack.
 func StackServices(ctx context.Context, docker command.Cli, stack string) ([]swarm.Service, error) {
 	return docker.Client().ServiceList(ctx, swarm.ServiceListOptions{Filters: deploy.Filter(stack)})
+}
+
+// KnownKeys returns the keys without effect of which earlier deploys of a stack have warned. It asks the daemon when it is first used.
+func KnownKeys(ctx context.Context, docker command.Cli, stack string) compose.Known {
+	list := sync.OnceValues(func() ([]swarm.Service, error) { return StackServices(ctx, docker, stack) })
+	return func(service, key string) bool {
+		deployed, err := list()
+		if err != nil {
+			return false // the deploy reports it, or has yet to create the cluster
+		}
+		return slices.ContainsFunc(deployed, func(s swarm.Service) bool {
+			return deploy.Key(s.Spec) == service && slices.Contains(taskopts.Ignored(s.Spec.Labels), key)
+		})
+	}
 }
 
 // warnOfOtherName warns if a new project is deployed already, under the name that it has without env files.

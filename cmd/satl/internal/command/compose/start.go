@@ -29,6 +29,7 @@ func newComposeStart(docker command.Cli, project inProject) *cobra.Command {
 	cmd.Flags().Bool("wait", false, "Wait even with --detach")
 	cmd.RunE = project(func(cmd *cobra.Command, source *compose.Source, args []string) error {
 		ctx := cmd.Context()
+		source.Known = deployment.KnownKeys(ctx, docker, source.Name)
 		p, err := source.Load(ctx, args)
 		if err != nil {
 			return err

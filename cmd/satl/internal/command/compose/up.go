@@ -72,7 +72,7 @@ func (u *composeUp) run(cmd *cobra.Command, source *compose.Source, names []stri
 	if err := u.checkFlags(); err != nil {
 		return err
 	}
-	source.Scale = u.scale
+	source.Scale, source.Known = u.scale, deployment.KnownKeys(ctx, u.docker, source.Name)
 	p, err := source.Load(ctx, names)
 	if err != nil {
 		return err

@@ -44,7 +44,8 @@ func replaceStackDeploy(root *cobra.Command, docker command.Cli) {
 		if detach && chosen && flags.Atomic {
 			return errors.New("--atomic cannot be combined with --detach")
 		}
-		p, err := compose.StackOptions{Name: args[0], Files: stackFileNames(cmd)}.Load(cmd.Context(), docker.In())
+		o := compose.StackOptions{Name: args[0], Files: stackFileNames(cmd), Known: deployment.KnownKeys(cmd.Context(), docker, args[0])}
+		p, err := o.Load(cmd.Context(), docker.In())
 		if err != nil {
 			return err
 		}
