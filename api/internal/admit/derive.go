@@ -34,8 +34,12 @@ type derivation struct {
 
 // derivationOf describes a spec. current is the service to update, nil at creation.
 func (k *Checker) derivationOf(spec *swarm.ServiceSpec, current *api.Service) derivation {
-	onHost := slices.ContainsFunc(taskNetworks(spec), func(at swarm.NetworkAttachmentConfig) bool { return k.isHostNetwork(at.Target) })
-	return derivation{ServiceSpec: spec, current: current, cluster: k.clusterLabels(), oldManager: k.oldManager(), onHost: onHost}
+	return derivation{ServiceSpec: spec, current: current, cluster: k.clusterLabels(), oldManager: k.oldManager(), onHost: k.OnHost(spec)}
+}
+
+// OnHost reports whether the tasks of a spec are in the host's network.
+func (k *Checker) OnHost(spec *swarm.ServiceSpec) bool {
+	return slices.ContainsFunc(taskNetworks(spec), func(at swarm.NetworkAttachmentConfig) bool { return k.isHostNetwork(at.Target) })
 }
 
 func (k *Checker) oldManager() (name string) {

@@ -47,14 +47,15 @@ func TestDetectionTimes(t *testing.T) {
 func TestExplainTellsOfEarlyProbes(t *testing.T) {
 	f := newFixture(t)
 	for _, c := range []struct {
-		labels, health string
-		early          bool
+		labels, health, task string
+		early                bool
 	}{
-		{``, ``, false},
-		{`"satl.preset":"production"`, ``, true},
-		{`"satl.preset":"production"`, `,"StartPeriod":60000000000,"StartInterval":2000000000`, false},
+		{``, ``, ``, false},
+		{`"satl.preset":"production"`, ``, ``, true},
+		{`"satl.preset":"production"`, ``, inNetwork("host"), false},
+		{`"satl.preset":"production"`, `,"StartPeriod":60000000000,"StartInterval":2000000000`, ``, false},
 	} {
-		spec := `{"Labels":{` + c.labels + `},"TaskTemplate":{"ContainerSpec":{"Image":"bb:1","Healthcheck":{"Test":["CMD","x"]` + c.health + `}}}}`
+		spec := `{"Labels":{` + c.labels + `},"TaskTemplate":{` + c.task + `"ContainerSpec":{"Image":"bb:1","Healthcheck":{"Test":["CMD","x"]` + c.health + `}}}}`
 		if e := into[satl.Explanation](t, f.must(t, 200, "POST", "/satl/v1/health/explain", spec)); e.Bounds.Early != c.early {
 			t.Errorf("%+v: %+v", c, e.Bounds)
 		}

@@ -63,7 +63,9 @@ func (h *Handler) explain(spec *swarm.ServiceSpec, admitted admit.Result, servic
 	if bounds.FirstPass = probe.FirstProbe; probe.Ready != nil {
 		bounds.FirstPass = max(bounds.FirstPass, probe.Ready.FirstProbe)
 	}
-	bounds.Early = policy.Of(spec.Labels).Probe.Early && !probe.Settings.FixedStart() && (probe.Ready == nil || !probe.Ready.Settings.FixedStart())
+	fixedStart := probe.Settings.FixedStart() || probe.Ready != nil && probe.Ready.Settings.FixedStart()
+	seesSockets := !h.Admit.OnHost(spec) // in the host's network, satld cannot tell when a task listens
+	bounds.Early = policy.Of(spec.Labels).Probe.Early && !fixedStart && seesSockets
 	var fixed bool
 	if bounds.DrainBound, fixed, err = healthcheck.Drain(spec.Labels); err != nil {
 		return e, err
