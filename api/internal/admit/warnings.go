@@ -57,11 +57,6 @@ func startWarning(spec *swarm.ServiceSpec, probe healthcheck.Settings) remedy.Ad
 	return ask(spec, text, remedy.StartPeriod.To(healthcheck.Sustained(probe).String()))
 }
 
-// how returns the end of an error that asks for changes to a service.
-func how(spec *swarm.ServiceSpec, changes ...remedy.Change) string {
-	return remedy.For(spec.Name, spec.Labels).How(changes...)
-}
-
 var (
 	startFirst = remedy.UpdateOrder.To(swarm.UpdateOrderStartFirst)
 	stopFirst  = remedy.UpdateOrder.To(swarm.UpdateOrderStopFirst)

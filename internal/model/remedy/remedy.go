@@ -30,9 +30,6 @@ func For(name string, labels map[string]string) Service {
 // String returns the name of the service.
 func (s Service) String() string { return s.name }
 
-// How is Edit as the end of a sentence, without a period.
-func (s Service) How(changes ...Change) string { return s.Edit(changes...).String() }
-
 // Ask returns advice whose text leads up to some changes, as "Raise the limit" does.
 func (s Service) Ask(text string, changes ...Change) Advice {
 	return Advice{{Text: text, Edit: s.Edit(changes...)}}

@@ -42,10 +42,10 @@ func TestHow(t *testing.T) {
 		},
 		{[]Change{Requires.To("")}, "--health-requires ''", ": remove the label satl.health.requires"},
 	} {
-		if got, want := alone.How(c.changes...), ": `satl service update "+c.flags+" web`"; got != want {
+		if got, want := alone.Edit(c.changes...).String(), ": `satl service update "+c.flags+" web`"; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
-		if got, want := inFile.How(c.changes...), " in the Compose file"+c.lines; got != want {
+		if got, want := inFile.Edit(c.changes...).String(), " in the Compose file"+c.lines; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
