@@ -271,9 +271,6 @@ func missingProbe(x *exam) (all remarks) {
 
 // lacksProbe reports whether a spec has no probe, and does not say that it wants none.
 func lacksProbe(spec healthcheck.Spec) bool {
-	if hc := spec.Healthcheck; hc != nil && slices.Equal(hc.Test, []string{"NONE"}) || spec.Labels[healthcheck.LabelPrefix+"profile"] == healthcheck.Off.String() {
-		return false
-	}
 	p, err := healthcheck.Resolve(spec)
-	return err == nil && !p.Probed
+	return err == nil && !p.Probed && !spec.WantsNoProbe()
 }

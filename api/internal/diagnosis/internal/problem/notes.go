@@ -84,6 +84,6 @@ var (
 	IgnoredLabel = Statement{note: satl.IgnoredLabel, cause: "{text}", try: "Correct or remove the label."}
 	IgnoredKeys  = Statement{
 		note: satl.IgnoredKeys, cause: "keys of its Compose file that have no effect: {names}",
-		try: "Check that the service works without them. Each deploy says why.",
+		try: "Check that the service works without them.",
 	}
 )
