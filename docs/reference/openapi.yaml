@@ -4228,13 +4228,14 @@ components:
     WarningKind:
       type: string
       description: |-
-        WarningKind says what a warning is about.
+        WarningKind says what a warning is about, and so when it appears.
 
-        - `lasting`: a fact that holds as long as the service has its spec
-        - `ignored`: a setting that satld leaves out of the spec
+        - `lasting`: a fact that holds as long as the service has its spec; it appears when it is new
+        - `ignored`: a setting that satld leaves out of the spec; it appears when it is new
+        - `rollout`: a lasting fact about updates; it also appears with each one that replaces tasks
         - `change`: what this request changes, or lets go on
         - `loss`: requests or files that this request costs the service
-      enum: [lasting, ignored, change, loss]
+      enum: [lasting, ignored, rollout, change, loss]
     Webhook:
       type: object
       description: Webhook is the body of PUT /satl/v1/notifications/webhook.

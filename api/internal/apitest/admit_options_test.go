@@ -97,7 +97,7 @@ func TestOptionsOfTasks(t *testing.T) {
 	const onHost = `{"Name":"web","EndpointSpec":{"Ports":[{"TargetPort":80,"PublishMode":"host"}]},"TaskTemplate":{"Networks":[{"Target":"host"}],"ContainerSpec":{"Image":"bb:1"%s}}}`
 	for spec, warning := range map[string]string{
 		inTask(`"Resources":{"Limits":{"Pids":-2}}`):                           "",
-		inContainer(`"StopGracePeriod":-1,"Healthcheck":{"Test":["CMD","x"]}`): "is never replaced",
+		inContainer(`"StopGracePeriod":-1,"Healthcheck":{"Test":["CMD","x"]}`): "",
 		fmt.Sprintf(onHost, ""):                                                "published ports are discarded",
 	} {
 		_, warnings := newFixture(t).create(t, spec)
