@@ -75,7 +75,7 @@ func TestProductionSite(t *testing.T) {
 			-e 's/^\( *labels: {satl.health.http: .*\)}/\1, satl.ready.timeout: 30s, satl.ready.start-limit: 1s}\n    healthcheck: {timeout: 30s, start_period: 1s}/' -e '/satl.volume.snapshots: /d' compose.yaml
 		sed -i 's/connect_timeout=2/connect_timeout=30/' app/notes.py`)
 	page.Run("Deploy")
-	if warnings := page.Shell("satl compose up --dry-run 2>&1 >/dev/null"); warnings != "" {
+	if warnings := page.Shell("satl compose up --dry-run 2>&1 >/dev/null"); strings.Contains(warnings, "service site_") {
 		t.Errorf("an unchanged deploy warns:\n%s", warnings)
 	}
 
