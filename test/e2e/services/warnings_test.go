@@ -16,21 +16,21 @@ func TestUnchangedDeployPrintsNoWarning(t *testing.T) {
 	d := harness.Loaded(t)
 	file := filepath.Join(d.Dir, "compose.yaml")
 	const project = `services:
-  web: {image: "app:1", stop_grace_period: 1s, ports: ["%d:80"], networks: [shared], external_links: [other], deploy: {update_config: {monitor: 100ms}}%s}
+  web: {image: "app:1", stop_grace_period: 1s, ports: ["%d:80"], networks: [shared], deploy: {update_config: {monitor: 100ms}}, %s}
 networks:
   shared: {name: shared, external: %t}
 `
 	d.Docker("network", "create", "-d", "overlay", "shared")
 	for i, c := range []struct {
-		command string
-		first   []string
+		command, ignored string
+		first            []string
 	}{
-		{"compose -p shop -f " + file + " up", []string{"has no healthcheck", "external_links has no effect", "was not created for this project"}},
-		{"stack deploy --detach=false -c " + file + " blog", []string{"has no healthcheck", "external_links has no effect"}},
+		{"compose -p shop -f " + file + " up", "attach: false", []string{"has no healthcheck", "attach has no effect", "was not created for this project"}},
+		{"stack deploy --detach=false -c " + file + " blog", "external_links: [other]", []string{"has no healthcheck", "external_links has no effect"}},
 	} {
 		warnings := func(keys string) string {
 			t.Helper()
-			harness.WriteFile(t, file, fmt.Sprintf(project, d.Port(i), keys, i > 0))
+			harness.WriteFile(t, file, fmt.Sprintf(project, d.Port(i), c.ignored+keys, i > 0))
 			_, stderr, err := d.Client(filepath.Join(harness.Bin, "satl"), nil, strings.Fields(c.command+" --resolve-image never")...)
 			if err != nil {
 				t.Fatalf("%s: %v\n%s", c.command, err, stderr)
@@ -46,18 +46,8 @@ networks:
 		if again := warnings(""); again != "" {
 			t.Errorf("an unchanged %s warns:\n%s", c.command, again)
 		}
-		if got := warnings(", labels: {satl.heath.tcp: '80'}"); !strings.Contains(got, "satl.heath.tcp") || strings.Contains(got, "external_links") {
+		if got := warnings(", labels: {satl.heath.tcp: '80'}"); !strings.Contains(got, "satl.heath.tcp") || strings.Contains(got, "services.web.") {
 			t.Errorf("a changed %s warns:\n%s", c.command, got)
 		}
 	}
-	out, stderr, _ := d.Try("service", "create", "-d", "--name", "bare", "-p", fmt.Sprintf("%d:80", d.Port(2)), "app:1")
-	t.Log("TMP", out, stderr)
-	out, stderr, _ = d.Try("service", "update", "-d", "--env-add", "A=1", "bare")
-	t.Log("TMP", out, stderr)
-	out, _ = d.Satl("compose", "-p", "shop", "-f", file, "stop")
-	t.Log("TMP", out)
-	out, _ = d.Satl("compose", "-p", "shop", "-f", file, "start")
-	t.Log("TMP", out)
-	out, _ = d.Satl("status", "shop_web")
-	t.Log("TMP", out)
 }
