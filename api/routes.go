@@ -62,7 +62,7 @@ func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher)
 		Cluster: c, Observed: cfg.Observed, FilterProblem: cfg.FilterProblem, Containers: cfg.Containers, Disks: cfg.Volumes.Disks,
 		IgnoredLabels: admit.IgnoredLabels, VirtualIPs: joiner.Catalog.VirtualIPs, Log: log,
 	}
-	notifier.Status = examiner.Status
+	notifier.Status, notifier.Failures = examiner.Status, examiner.Failures
 	hooks := &notifications.Handler{Notifier: notifier}
 	lg := &logs.Handler{Cluster: c, Gate: gate, Containers: cfg.Containers, Events: events, Log: log}
 	filters := &routing.Handler{Cluster: c, Table: cfg.Routes, Ruleset: cfg.Ruleset, Log: log}

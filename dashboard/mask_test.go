@@ -107,7 +107,7 @@ func TestOpenPagesHaveNoTextOfTasks(t *testing.T) {
 	})
 	failure := &satl.Problem{Kind: satl.StartFails, Cause: "needs " + printed}
 	daemons["summary after a rollback"] = newDaemon(satl.Diagnosis{
-		ID: "id", State: satl.Healthy, Summary: "undone: " + failure.Cause, LastFailure: failure, Rollout: &satl.Rollout{State: swarm.UpdateStateRollbackCompleted, Completed: now},
+		ID: "id", State: satl.Healthy, Summary: "undone: " + failure.Cause, LastFailure: failure, Rollout: &satl.Rollout{State: swarm.UpdateStateRollbackCompleted, Completed: now, Failure: failure},
 	})
 	for name, d := range daemons {
 		for _, path := range pages {

@@ -152,7 +152,12 @@ func (q quoter) diagnosis(s satl.Diagnosis, now time.Time) diagnosis {
 // the most important of these texts.
 func (q quoter) summary(s satl.Diagnosis, shown diagnosis) string {
 	var message string
-	intact := sameCause(s.Problem, shown.Problem) && (s.Problem != nil || sameCause(s.LastFailure, shown.LastFailure))
+	var failure *satl.Problem
+	if s.Rollout != nil {
+		failure = s.Rollout.Failure
+	}
+	shownFailure := q.problem(failure, time.Time{})
+	intact := sameCause(s.Problem, shown.Problem) && (s.Problem != nil || sameCause(s.LastFailure, shown.LastFailure) && sameCause(failure, shownFailure))
 	if r := s.Rollout; r != nil && r.Message != "" {
 		message = q.rollout(r.State, r.Message)
 		intact = intact && message == r.Message
@@ -164,8 +169,8 @@ func (q quoter) summary(s satl.Diagnosis, shown diagnosis) string {
 		return shown.Problem.Cause
 	case s.Canaries != nil && !r.HeldByJob() && !r.Paused(): // it only counts them
 		return s.Summary
-	case s.State.Settled() && r.Trigger == rolloutstate.Automatic && s.LastFailure != nil:
-		return "the last update was rolled back: " + shown.LastFailure.Cause
+	case s.State.Settled() && r.Trigger == rolloutstate.Automatic && failure != nil:
+		return "the last update was rolled back: " + shownFailure.Cause
 	case r.Active(), r.Paused(), s.Job && message != "":
 		return message
 	}

@@ -80,5 +80,8 @@ type Occurrence struct {
 // Cause is why an Incident happened. The first one of a deploy says what has changed.
 type Cause struct {
 	Problem ProblemKind `json:",omitempty"`
+	Reason  Reason      `json:",omitempty"` // an earlier release has recorded none
+	Facts   Facts       `json:",omitzero"`
+	TaskID  string      `json:",omitempty"` // the first task that had it
 	Text    string
 }

@@ -150,6 +150,9 @@ type Finding struct {
 	Title    string        // "db is down"
 	Since    time.Time     `json:",omitzero"`
 	Problem  ProblemKind   `json:",omitempty"`
+	Reason   Reason        `json:",omitempty"`
+	Facts    Facts         `json:",omitzero"`
+	TaskID   string        `json:",omitempty"` // the task that has the problem
 	Cause    string        `json:",omitempty"` // once it has ended, the subject's current state
 	Advice   string        `json:",omitempty"`
 	Steps    remedy.Advice `json:",omitempty"` // Advice as data, if that asks for a change of settings and was not cut

@@ -130,6 +130,7 @@ type Diagnosis struct {
 	// Idle is set if it is healthy without a task.
 	Idle Idle `json:",omitempty"`
 	// OutageSince is set while a service that has served has no serving task, unless the user has stopped it. A minute later it is down.
+	// If tasks have served in between, but have failed within 30 s, it is when the first was lost.
 	OutageSince time.Time `json:",omitzero"`
 	// NextRun is when the schedule of a cron job starts it next. It is in the past while that run waits for the previous one.
 	NextRun time.Time `json:",omitzero"`
@@ -196,6 +197,9 @@ const (
 
 // Reason names the cause of a Problem more exactly than its Kind does, such as "memory-limit". Later releases add more.
 type Reason string
+
+// NodeSilent is the reason of a problem whose node does not answer now. The kind NodeLost also has those that it has left behind.
+const NodeSilent Reason = "node-silent"
 
 // Facts tell problems with one Reason apart. Each reason has only a few of them, and none has the output of a task.
 type Facts struct {
@@ -275,6 +279,8 @@ type Rollout struct {
 	Completed time.Time `json:",omitzero"`
 	Updated   uint64    // tasks of the current spec that serve
 	Held      bool      `json:",omitempty"` // State is paused only because canaries await their promotion
+	// Failure is what has paused it, or has made it roll back, if that is known. No failure of another version takes its place.
+	Failure *Problem `json:",omitempty"`
 }
 
 // Decoded returns the typed state of a rollout, which may be nil.

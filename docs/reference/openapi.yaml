@@ -1700,8 +1700,16 @@ components:
       description: Cause is why an Incident happened. The first one of a deploy says what has changed.
       required: [Text]
       properties:
+        Facts:
+          $ref: '#/components/schemas/Facts'
         Problem:
           $ref: '#/components/schemas/ProblemKind'
+        Reason:
+          $ref: '#/components/schemas/Reason'
+          description: an earlier release has recorded none
+        TaskID:
+          type: string
+          description: the first task that had it
         Text:
           type: string
     CloneVolume:
@@ -2042,7 +2050,7 @@ components:
         OutageSince:
           type: string
           format: date-time
-          description: OutageSince is set while a service that has served has no serving task, unless the user has stopped it. A minute later it is down.
+          description: OutageSince is set while a service that has served has no serving task, unless the user has stopped it. A minute later it is down. If tasks have served in between, but have failed within 30 s, it is when the first was lost.
         Ports:
           type: array
           description: Ports are the published ones, such as "*:8080->80/tcp". Consecutive ones are joined into a range.
@@ -3069,6 +3077,7 @@ components:
     Reason:
       type: string
       description: Reason names the cause of a Problem more exactly than its Kind does, such as "memory-limit". Later releases add more.
+      enum: [node-silent]
     Recovery:
       type: string
       description: |-
@@ -3299,6 +3308,9 @@ components:
         Completed:
           type: string
           format: date-time
+        Failure:
+          $ref: '#/components/schemas/Problem'
+          description: Failure is what has paused it, or has made it roll back, if that is known. No failure of another version takes its place.
         Held:
           type: boolean
           description: State is paused only because canaries await their promotion

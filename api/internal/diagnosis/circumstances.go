@@ -26,6 +26,7 @@ func (x *exam) addCircumstances() {
 	}
 	apply(x.problem, ranBesideOld, rollbackHasFailed, dataWasConverted, followsDeploy)
 	apply(x.last, ranBesideOld, followsDeploy)
+	apply(x.ofRollout, ranBesideOld)
 }
 
 // ranBesideOld applies to a new task that has failed while its predecessor ran.

@@ -42,6 +42,9 @@ func Of(in Input) satl.Diagnosis {
 	x := examine(&in)
 	d := x.d
 	d.Problem, d.Also, d.LastFailure = x.problem.Words(), x.also.Words(), x.last.Words()
+	if d.Rollout != nil {
+		d.Rollout.Failure = x.ofRollout.Words()
+	}
 	d.Summary, d.Idle, d.Notes = x.summary(d), x.idle(), x.notes()
 	d.Description, d.Probed, d.Step = in.description(), in.probed(), stepOf(&in, d.Canaries)
 	if d.Job {
@@ -59,6 +62,7 @@ type exam struct {
 	lasting             uint64         // serving tasks that are not about to crash again
 	lacking             bool           // the service has fewer slots than it should
 	problem, also, last *problem.Problem
+	ofRollout           *problem.Problem // see satl.Rollout.Failure
 }
 
 func examine(in *Input) *exam {
@@ -71,9 +75,7 @@ func examine(in *Input) *exam {
 	x.replicas, x.trials = in.slots(x.d.Canaries != nil)
 	x.count()
 	x.countRestarts()
-	if in.wantsLastFailure() {
-		x.last = lastFailure(in)
-	}
+	x.last, x.ofRollout = askedHistory(in).lastFailure(in), rolloutHistory(in).lastFailure(in)
 	x.judge(x.findTroubles())
 	x.addCircumstances()
 	return x

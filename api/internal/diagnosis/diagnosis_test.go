@@ -320,7 +320,7 @@ func TestOf(t *testing.T) {
 				w.task(api.TaskStateRunning, 500, 400)
 				w.failed(crashed, 3)
 				w.Tasks = w.Tasks[:2]
-				w.Service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_ROLLBACK_COMPLETED, Message: "update rolled back due to failure"}
+				w.Service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_ROLLBACK_COMPLETED, Message: "update rolled back due to failure", StartedAt: stamp(2)}
 			},
 			satl.Healthy, 400, "the last update was rolled back: crashes with exit code 3", "",
 		},

@@ -104,6 +104,29 @@ func (x Examiner) Status(ctx context.Context, serviceIDs ...string) (satl.Status
 	return s, nil
 }
 
+// Failures returns why tasks have failed, by their IDs, whatever has failed since. Each must be of another service.
+func (x Examiner) Failures(ctx context.Context, tasks []*api.Task) (map[string]*satl.Problem, error) {
+	if len(tasks) == 0 {
+		return nil, nil
+	}
+	byService := make(map[string]string, len(tasks))
+	for _, t := range tasks {
+		byService[t.ServiceID] = t.ID
+	}
+	inputs, _ := x.read(slices.Collect(maps.Keys(byService)), time.Now())
+	for i := range inputs {
+		inputs[i].onlyTask = byService[inputs[i].Service.ID]
+	}
+	if err := x.addEvidence(ctx, inputs); err != nil {
+		return nil, err
+	}
+	why := make(map[string]*satl.Problem, len(inputs))
+	for _, in := range inputs {
+		why[in.onlyTask] = Of(in).LastFailure
+	}
+	return why, nil
+}
+
 func worstFirst(a, b satl.Diagnosis) int {
 	return cmp.Or(cmp.Compare(slices.Index(satl.States, a.State), slices.Index(satl.States, b.State)), cmp.Compare(a.Name, b.Name))
 }

@@ -3,13 +3,11 @@
 package diagnosis
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/internal/diagnosis/internal/problem"
-	"satld/cluster/objects"
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/model/condition"
@@ -162,23 +160,4 @@ func recorded(in *Input, r Record, spec *api.TaskSpec) *problem.Problem {
 	}
 	p.TaskID, p.Task, p.Node, p.At = r.TaskID, in.taskName(r.Slot, r.NodeID), in.Host(r.NodeID), r.At
 	return withConsole(p, e)
-}
-
-// lastFailure returns why the last task failed, or nil if none is known to have.
-func lastFailure(in *Input) *problem.Problem {
-	var last Record
-	if len(in.Records) > 0 {
-		last = slices.MaxFunc(in.Records, func(a, b Record) int { return a.At.Compare(b.At) })
-	}
-	// If its task has not ended, the status follows in a moment, and has the error that the record lacks.
-	early := slices.ContainsFunc(in.Tasks, func(t *api.Task) bool { return t.ID == last.TaskID && t.Status.State <= api.TaskStateRunning })
-	switch t := in.lastFailed(); {
-	case t != nil && (early || t.ID == last.TaskID || !last.At.After(failedAt(t))):
-		return countedFailure(in, t)
-	case early || len(in.Records) == 0:
-		return nil
-	case last.Version == objects.ServiceVersion(in.Service):
-		return recorded(in, last, &in.Service.Spec.Task)
-	}
-	return recorded(in, last, &api.TaskSpec{})
 }

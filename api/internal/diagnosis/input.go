@@ -42,6 +42,7 @@ type Input struct {
 	Undone        uint64            // see readUndone
 
 	watches     map[string]orchestrator.Watch // of a selected service
+	onlyTask    string                        // see Examiner.Failures
 	described   string                        // likewise
 	upSince     map[string]time.Time          // see readUpSince
 	servers     []server                      // see addServers
@@ -81,8 +82,10 @@ func Suspects(in Input) (tasks []*api.Task) {
 		tasks = append(tasks, t)
 	}
 	tasks = tasks[:min(len(tasks), most)]
-	if last := in.lastFailed(); last != nil && in.wantsLastFailure() && !slices.Contains(tasks, last) {
-		tasks = append(tasks, last)
+	for _, h := range []history{askedHistory(&in), rolloutHistory(&in)} {
+		if last := h.lastFailed(); last != nil && !slices.Contains(tasks, last) {
+			tasks = append(tasks, last)
+		}
 	}
 	return tasks
 }

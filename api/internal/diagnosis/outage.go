@@ -20,6 +20,10 @@ import (
 // outageLimit is how long a service that has served may have no serving task. Then it is down, whatever it waits for.
 const outageLimit = time.Minute
 
+// briefReturn is how long a task must serve before it fails, to have ended an outage. The default probe needs 16 s to
+// find a task that hangs.
+const briefReturn = 30 * time.Second
+
 // recordedWithin is how soon the leader records a new outage, even in a large cluster.
 const recordedWithin = 30 * time.Second
 
@@ -30,11 +34,11 @@ func (x *exam) outageSince() time.Time {
 	if x.d.Serving > 0 || !wanted || !hasServed(in) {
 		return time.Time{}
 	}
-	lost := cmp.Or(in.Served.Lost, lastServed(in), in.Now)
+	lost := cmp.Or(in.Served.Lost, resumedOutage(in), lastServed(in), in.Now)
 	since := lost
 	for _, t := range in.Tasks {
 		servedMeanwhile := created(t).After(lost) && passed(t) && task.EndedByItself(t) // between two passes
-		if servedMeanwhile {
+		if servedMeanwhile && (!failed(t) || task.Since(t).Sub(task.StartedAt(t)) >= briefReturn) {
 			since = loop.Later(since, task.Since(t))
 		}
 		if t.Status.State == api.TaskStateCompleted { // a worker rests for the delay that its user has chosen
@@ -42,6 +46,24 @@ func (x *exam) outageSince() time.Time {
 		}
 	}
 	return loop.Earlier(since, in.Now)
+}
+
+// resumedOutage returns the start of the last outage if a task has failed just after its end, or else the zero time.
+//
+// For example, a lock makes each task hang soon after its first pass. The service loses its task at 0 s, has a new one
+// from 25 s, and loses that at 49 s. It is healthy in between, and down at 60 s. A stop on request resumes nothing.
+func resumedOutage(in *Input) time.Time {
+	last := in.Served.Last
+	relapsed := func(t *api.Task) bool {
+		fails := failed(t) || t.Status.State == api.TaskStateRunning && condition.Of(t).Unhealthy()
+		after := entered(t).Sub(last.End)
+		return fails && passed(t) && after >= 0 && after < briefReturn
+	}
+	soon := in.Now.Sub(last.End) < briefReturn+recordedWithin // or else another replica has served on
+	if soon && slices.ContainsFunc(in.Tasks, relapsed) {
+		return last.Start
+	}
+	return time.Time{}
 }
 
 // hasServed reports whether the service has served since the user started it.

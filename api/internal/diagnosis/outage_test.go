@@ -138,7 +138,8 @@ func TestStartOfOutage(t *testing.T) {
 		}, 4},
 		"not the end of an older task":    {func(w *world) { w.Served.Lost = time.Time{}; w.servedTask(api.TaskStateShutdown, 9000, 5000) }, 0},
 		"the successor of a deleted task": {func(w *world) { w.Served.Lost = time.Time{} }, 1},
-		"a run between two passes":        {func(w *world) { w.servedTask(api.TaskStateFailed, 22, 20) }, 20},
+		"a run between two passes":        {func(w *world) { w.servedTask(api.TaskStateFailed, 80, 20) }, 20},
+		"not a brief run that failed":     {func(w *world) { w.Served.Lost = ago(50); w.servedTask(api.TaskStateFailed, 22, 20) }, 50},
 		"a worker that rests": {func(w *world) {
 			w.Service.Spec.Task.Restart = &api.RestartPolicy{Condition: api.RestartOnAny, Delay: gogotypes.DurationProto(time.Hour)}
 			w.task(api.TaskStateCompleted, 700, 600)

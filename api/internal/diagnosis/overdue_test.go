@@ -27,7 +27,7 @@ func TestRolledBackAtDeadline(t *testing.T) {
 		"without a record": {api.TaskStateShutdown, false, false, "still starting after 6m25s"},
 	} {
 		w := newWorld()
-		w.Service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_ROLLBACK_COMPLETED, Message: "update rolled back ", CompletedAt: stamp(5)}
+		w.Service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_ROLLBACK_COMPLETED, Message: "update rolled back ", StartedAt: stamp(9), CompletedAt: stamp(5)}
 		crash := w.task(api.TaskStateFailed, 8000, 7000)
 		crash.DesiredState, crash.Status.Err = api.TaskStateShutdown, crashed
 		w.task(api.TaskStateRunning, 6000, 6000)

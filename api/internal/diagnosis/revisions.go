@@ -50,11 +50,12 @@ func (in *Input) mayHaveUpgraded(d difference) bool {
 type undone struct {
 	changed   difference
 	failed    bool
+	deployed  time.Time
 	tooLittle int64 // its memory limit, if it has failed at that
 }
 
 func undoneOf(restored *api.ServiceSpec, r revision.Revision) undone {
-	u := undone{changed: differenceOf(restored, r.Spec), failed: r.Outcome == revision.Failed}
+	u := undone{changed: differenceOf(restored, r.Spec), failed: r.Outcome == revision.Failed, deployed: r.Created}
 	if res := r.Spec.Task.Resources; u.failed && res != nil && res.Limits != nil && strings.Contains(r.Reason, condition.TextOutOfMemory) {
 		u.tooLittle = res.Limits.MemoryBytes
 	}

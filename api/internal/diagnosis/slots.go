@@ -29,6 +29,7 @@ type slot struct {
 	excused   *api.Task // its predecessor, if that has failed before a dependency was up; may be nil
 	serving   uint64    // 2 while a new task serves beside the old one
 	completed bool      // it ended as intended
+	onlyExits bool      // none of its last two failures was that of a probe
 	// failingSince is when the failures began from which it has not recovered, or zero.
 	failingSince time.Time
 	changed      time.Time // when any of its tasks last was
@@ -96,6 +97,12 @@ func (in *Input) representative(tasks []*api.Task) int {
 			return notServing(t) && t.DesiredState == api.TaskStateRunning && t.Status.State == api.TaskStateRunning
 		})
 	}
+	if state := tasks[i].Status.State; state >= api.TaskStateReady && state < api.TaskStateRunning && task.FailingSince(tasks[i]).IsZero() {
+		// An unhealthy task stays the problem of its slot until its successor serves, unless that brings a new version.
+		prefer(func(t *api.Task) bool {
+			return notServing(t) && t.Status.State == api.TaskStateRunning && condition.Of(t).Unhealthy() && !in.outdated(t)
+		})
+	}
 	return i
 }
 
@@ -111,7 +118,7 @@ func (in *Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 			s.serving++
 		}
 	}
-	began, previous := task.FailingSince(s.task), predecessor(tasks[i+1:])
+	began, previous := task.FailingSince(s.task), predecessor(s.task, tasks[i+1:])
 	switch {
 	case completed(s.task):
 		s.completed = true
@@ -135,17 +142,30 @@ func (in *Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 	if state := s.task.Status.State; state < api.TaskStateRunning || s.failed == s.task || state == api.TaskStateRunning && s.loops(began, in.Now) {
 		s.failingSince = began
 	}
+	if s.failed != nil {
+		before := predecessor(s.failed, tasks[slices.Index(tasks, s.failed)+1:])
+		s.onlyExits = !stoppedForHealth(s.failed) && (before == nil || !stoppedForHealth(before))
+	}
 	return s, true
 }
 
-// predecessor returns the first of a slot's earlier tasks that has given up its place, or nil. Tasks of other versions
-// may wait or run in between.
-func predecessor(earlier []*api.Task) *api.Task {
-	left := func(t *api.Task) bool { return failed(t) || t.DesiredState > api.TaskStateRunning }
-	if i := slices.IndexFunc(earlier, left); i >= 0 {
-		return earlier[i]
+// predecessor returns the earlier task of a slot whose place t has taken, or nil. The newest come first, and tasks of
+// other versions may wait or run in between.
+//
+// For example, task 2 of a bad release fails beside task 1, and is rolled back. When task 1 crashes, task 3 follows
+// task 1, although task 2 is newer. If task 1 has been deleted since, the predecessor is not known.
+func predecessor(t *api.Task, earlier []*api.Task) (last *api.Task) {
+	for _, o := range earlier {
+		left := failed(o) || o.DesiredState > api.TaskStateRunning
+		failedSince := last != nil && failed(o) && entered(o).After(entered(last)) && !entered(o).After(created(t))
+		if last == nil && left || failedSince {
+			last = o
+		}
 	}
-	return nil
+	if last != nil && failed(last) && task.Since(last).Add(task.ClockSkew).Before(taskstate.Of(t).Restart.FailingSince) {
+		return nil
+	}
+	return last
 }
 
 // loops reports whether a slot's running task is likely to fail too: it is young, and follows two or
@@ -158,10 +178,11 @@ func (s slot) loops(began, now time.Time) bool {
 	return !probed || task.Served(s.failed)
 }
 
-// doomed reports whether a slot's running task is in a crash loop, and has not clearly outlived its predecessor.
+// doomed reports whether a slot's running task is in a crash loop, and has not clearly outlived its predecessor. A
+// task that was stopped for its health is no sign of such a loop, because its successor passes that same probe.
 func (s slot) doomed(now time.Time) bool {
 	const least = 10 * time.Second
-	return !s.failingSince.IsZero() && s.task.Status.State == api.TaskStateRunning &&
+	return s.onlyExits && !s.failingSince.IsZero() && s.task.Status.State == api.TaskStateRunning &&
 		now.Sub(task.StartedAt(s.task)) < max(least, 2*task.Since(s.failed).Sub(created(s.failed)))
 }
 
@@ -186,6 +207,8 @@ func completed(t *api.Task) bool {
 func failed(t *api.Task) bool {
 	return task.EndedByItself(t) && !completed(t) || interrupted(t)
 }
+
+func stoppedForHealth(t *api.Task) bool { return condition.Of(t).Cause == condition.Unhealthy }
 
 // rejected reports whether a task has failed before its start, as for a missing image. A successor that starts is past that.
 func rejected(t *api.Task) bool { return t.Status.State == api.TaskStateRejected }
@@ -213,16 +236,6 @@ func failedAt(t *api.Task) time.Time {
 		return loop.Later(task.Since(t), swarmspec.Time(t.Meta.UpdatedAt))
 	}
 	return task.Since(t)
-}
-
-// lastFailed returns the task that failed last, or nil.
-func (in *Input) lastFailed() (last *api.Task) {
-	for _, t := range in.Tasks {
-		if (failed(t) || overdue(t) != "") && (last == nil || failedAt(t).After(failedAt(last))) {
-			last = t
-		}
-	}
-	return last
 }
 
 func (in *Input) outdated(t *api.Task) bool {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/protobuf/ptypes"
 
 	"satld/internal/model/taskstate"
 	"satld/swarmspec"
@@ -25,7 +26,7 @@ func TestPreparedTaskEndsRejections(t *testing.T) {
 		"it is not prepared yet":     {api.TaskStateRejected, api.TaskStatePreparing, -time.Minute, true},
 		"the one before has crashed": {api.TaskStateFailed, api.TaskStateReady, -time.Minute, true},
 	} {
-		before := &api.Task{Slot: 1, DesiredState: api.TaskStateShutdown, Status: api.TaskStatus{State: c.before}}
+		before := &api.Task{Slot: 1, DesiredState: api.TaskStateShutdown, Status: api.TaskStatus{State: c.before, Timestamp: ptypes.MustTimestampProto(in.Now)}}
 		next := &api.Task{Slot: 1, DesiredState: api.TaskStateReady, Status: api.TaskStatus{State: c.state}}
 		taskstate.Update(next, func(state *taskstate.State) {
 			state.Restart.FailingSince, state.Restart.DueAt = in.Now.Add(-time.Hour), in.Now.Add(c.due)

@@ -43,8 +43,8 @@ func (x *exam) summary(d satl.Diagnosis) string {
 		return "stopped"
 	case d.Desired == 0:
 		return "no task is desired"
-	case x.rollout().Trigger == rolloutstate.Automatic && d.LastFailure != nil:
-		return "the last update was rolled back: " + d.LastFailure.Cause
+	case x.rollout().Trigger == rolloutstate.Automatic && x.ofRollout != nil:
+		return "the last update was rolled back: " + d.Rollout.Failure.Cause
 	}
 	return "all tasks serve"
 }

@@ -54,13 +54,12 @@ func pausedRollout(x *exam) *trouble {
 		return nil
 	}
 	p := x.has(problem.Paused.With(given{Text: x.d.Rollout.Message})).Since(x.d.Rollout.Started)
-	switch c, failed := x.d.Canaries, x.lastFailed(); {
+	switch c := x.d.Canaries; {
 	case c != nil && c.Wanted > 0 && !c.HealthySince.IsZero():
 		p.Instead(problem.CanariesHealthy)
-	case failed != nil && x.outdated(failed): // no old task pauses a rollout
-	case x.last != nil:
-		p.Add(problem.PausedBy.With(given{Inner: x.last}))
-		p.Console, p.LastWords = x.last.Console, x.last.LastWords
+	case x.ofRollout != nil:
+		p.Add(problem.PausedBy.With(given{Inner: x.ofRollout}))
+		p.Console, p.LastWords = x.ofRollout.Console, x.ofRollout.LastWords
 	}
 	return troubleWith(p)
 }

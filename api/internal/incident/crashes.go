@@ -31,7 +31,11 @@ var crashProblems = []satl.ProblemKind{satl.Exits, satl.OutOfMemory, satl.ProbeF
 // crashes are the failed tasks of one service. They come from the store, because a task may be replaced between two passes.
 type crashes struct {
 	tasks []*api.Task
-	why   *satl.Problem // of the last one; may be nil
+	why   *satl.Problem // of the first one; may be nil
+}
+
+func (c crashes) first() *api.Task {
+	return slices.MinFunc(c.tasks, func(a, b *api.Task) int { return task.Since(a).Compare(task.Since(b)) })
 }
 
 // crashed reports whether a FAILED task is an attempt of a job, or has served and then failed by its own fault.
@@ -66,7 +70,7 @@ func (j *journal) recordCrashes(d satl.Diagnosis, c crashes) {
 	if len(c.tasks) == 0 {
 		return
 	}
-	first := slices.MinFunc(c.tasks, func(a, b *api.Task) int { return task.Since(a).Compare(task.Since(b)) })
+	first := c.first()
 	f := explain(Service(d.Name), task.Since(first), "", c.why)
 	f.Kind = satl.FindingDegraded
 	k := key{f.Subject, topicHealth}
@@ -107,6 +111,17 @@ func (j *journal) recordCrashes(d satl.Diagnosis, c crashes) {
 	}
 }
 
+// stillCrashes reports whether a crash with another cause continues an incident. It does not if a deploy or a rollback
+// has put an end to the earlier ones.
+func (j *journal) stillCrashes(e *entry, at time.Time) bool {
+	if e.Crashes == 0 || at.Sub(e.LastCrash) >= recurrence {
+		return false
+	}
+	deploy := j.last(key{e.Subject, topicDeploy})
+	replaced := deploy != nil && deploy.Start.After(e.Start) && (deploy.open() || !deploy.End.Before(e.LastCrash))
+	return !replaced
+}
+
 // repeatedCrashes returns a finding for each service that has crashed again and again since its last deploy.
 func (j *journal) repeatedCrashes(services []satl.Diagnosis) (all sightings) {
 	for _, d := range services {
@@ -123,7 +138,8 @@ func (j *journal) repeatedCrashes(services []satl.Diagnosis) (all sightings) {
 			f.Advice = strings.TrimSpace(e.AfterDeploy + " " + f.Advice)
 		}
 		if n := len(e.Causes); n > 0 {
-			f.Problem, f.Cause = e.Causes[n-1].Problem, e.Causes[n-1].Text
+			c := e.Causes[n-1]
+			f.Problem, f.Reason, f.Facts, f.TaskID, f.Cause = c.Problem, c.Reason, c.Facts, c.TaskID, c.Text
 		}
 		all.add(topicHealth, f, satl.FindingCrashes, fmt.Sprintf("%s keeps crashing (%d times)", d.Name, e.Crashes-e.Earlier))
 	}

@@ -105,7 +105,7 @@ func (j *journal) explainDeploy(f satl.Finding) *entry {
 		// The first cause is what has changed. That of a pause repeats the task's, and a later failure is not the deploy's.
 		explained := len(e.Causes) > 1 && (f.Problem == satl.RolloutPaused || j.hadEnded(i))
 		if !explained && (e.open() || e.Kind == satl.FindingRollout) {
-			j.edit(i).note(satl.Finding{Problem: f.Problem, Cause: f.Cause})
+			j.edit(i).noteCause(f)
 		}
 		return e
 	}

@@ -98,9 +98,18 @@ func (e *entry) note(f satl.Finding) {
 	if slices.Index(severity, f.Kind) > slices.Index(severity, e.Kind) {
 		e.Kind = f.Kind
 	}
-	if f.Cause != "" && len(e.Causes) < maxCauses && !e.hasCause(f.Cause) {
-		e.Causes = append(e.Causes, satl.Cause{Problem: f.Problem, Text: Line(f.Cause)})
+	e.noteCause(f)
+}
+
+func (e *entry) noteCause(f satl.Finding) {
+	if f.Cause != "" && len(e.Causes) < maxCauses && !e.hasCause(f) {
+		e.Causes = append(e.Causes, causeOf(f))
 	}
+}
+
+func causeOf(f satl.Finding) satl.Cause {
+	f.Facts.Image, f.Facts.Path = Line(f.Facts.Image), Line(f.Facts.Path)
+	return satl.Cause{Problem: f.Problem, Reason: f.Reason, Facts: f.Facts, TaskID: f.TaskID, Text: Line(f.Cause)}
 }
 
 // noteDeploy keeps the deploy that a problem names. p may be nil.
@@ -110,9 +119,19 @@ func (e *entry) noteDeploy(p *satl.Problem) {
 	}
 }
 
-func (e *entry) hasCause(text string) bool {
-	gist := Gist(Line(text))
-	return slices.ContainsFunc(e.Causes, func(c satl.Cause) bool { return Gist(c.Text) == gist })
+func (e *entry) hasCause(f satl.Finding) bool {
+	cause := causeOf(f)
+	return slices.ContainsFunc(e.Causes, func(c satl.Cause) bool { return sameCause(c, cause) })
+}
+
+// sameCause compares two causes by their facts. Only the text tells apart those that have none besides their node, such
+// as the errors of a runtime, the faults of nodes and all that earlier releases have recorded.
+func sameCause(a, b satl.Cause) bool {
+	typed := func(c satl.Cause) bool { return c.Facts != satl.Facts{Node: c.Facts.Node} }
+	if typed(a) && typed(b) {
+		return a.Reason == b.Reason && a.Facts == b.Facts
+	}
+	return Gist(a.Text) == Gist(b.Text)
 }
 
 // Line returns text as one short line without control characters.

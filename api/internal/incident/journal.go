@@ -85,8 +85,8 @@ func (j *journal) ongoing(k key, f satl.Finding) *entry {
 		return j.edit(j.latest[k])
 	}
 	at := loop.Later(f.Since, last.End)
-	crashesOn := last.Crashes > 0 && at.Sub(last.LastCrash) < recurrence && slices.Contains(crashProblems, f.Problem)
-	recurs := at.Sub(last.End) < recurrence && last.hasCause(f.Cause)
+	recurs := at.Sub(last.End) < recurrence && last.hasCause(f)
+	crashesOn := slices.Contains(crashProblems, f.Problem) && j.stillCrashes(last, at)
 	if !recurs && !crashesOn {
 		return j.add(k, at)
 	}
@@ -176,6 +176,9 @@ func (j *journal) recordSighting(s Sighting, d *satl.Diagnosis, o observation) *
 	}
 	if stored := j.before[j.latest[e.key]]; stored != nil && stored.open() { // it was not down at the last pass
 		s.Since = loop.Later(s.Since, o.lastUp(d))
+	}
+	if n := len(e.Down.Spans); n > 0 && s.Since.Before(e.Down.Spans[n-1].End) { // the outage has resumed, and its start is counted
+		s.Since = loop.Later(e.Down.Spans[n-1].End, o.previous)
 	}
 	e.Down.start(loop.Later(s.Since, e.Active.Since))
 	return e

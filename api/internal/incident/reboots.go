@@ -120,7 +120,7 @@ func (e *entry) weigh(f satl.Finding, tentative bool) {
 		return
 	}
 	e.SlowStart = tentative
-	if !tentative && !e.hasCause(f.Cause) {
+	if !tentative && !e.hasCause(f) {
 		e.Causes = e.Causes[:min(len(e.Causes), maxCauses-1)]
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/internal/served"
@@ -19,12 +20,15 @@ import (
 	"satld/internal/util/loop"
 )
 
+// Failures returns why tasks of different services have failed, by their IDs.
+type Failures func(ctx context.Context, tasks []*api.Task) (map[string]*satl.Problem, error)
+
 // Recorder makes the passes of one leader.
 type Recorder struct {
-	Reader *Reader
-	Store  *store.MemoryStore
-	Status func(ctx context.Context, serviceIDs ...string) (satl.Status, error)
-	Log    *slog.Logger
+	Reader   *Reader
+	Store    *store.MemoryStore
+	Failures Failures
+	Log      *slog.Logger
 
 	previous time.Time
 	healthy  map[string]time.Time // see observation
@@ -85,16 +89,13 @@ func (r *Recorder) Record(ctx context.Context, s satl.Status, gap Gap) ([]Sighti
 
 // explain finds out why tasks have crashed.
 func (r *Recorder) explain(ctx context.Context, all map[string]crashes) error {
-	if len(all) == 0 {
-		return nil
-	}
-	var ids []string
+	var tasks []*api.Task
 	for _, c := range all {
-		ids = append(ids, c.tasks[0].ServiceID)
+		tasks = append(tasks, c.first())
 	}
-	s, err := r.Status(ctx, ids...)
-	for _, d := range s.Services {
-		all[d.Name] = crashes{all[d.Name].tasks, d.LastFailure}
+	why, err := r.Failures(ctx, tasks)
+	for name, c := range all {
+		all[name] = crashes{c.tasks, why[c.first().ID]}
 	}
 	return err
 }

@@ -66,7 +66,15 @@ func (r *rig) write(change func(store.Tx) error) {
 
 // elect brings a leader that knows only the store.
 func (r *rig) elect() {
-	r.recorder = &Recorder{Reader: new(Reader), Store: r.store, Log: slog.Default(), Status: func(context.Context, ...string) (satl.Status, error) { return r.status, nil }}
+	r.recorder = &Recorder{Reader: new(Reader), Store: r.store, Log: slog.Default(), Failures: r.failures}
+}
+
+func (r *rig) failures(_ context.Context, tasks []*api.Task) (map[string]*satl.Problem, error) {
+	why := map[string]*satl.Problem{}
+	for _, t := range tasks {
+		why[t.ID] = r.web.LastFailure
+	}
+	return why, nil
 }
 
 func (r *rig) set(state satl.State, serving uint64, p *satl.Problem) {
@@ -320,7 +328,7 @@ func TestFailedDeployIsOneIncident(t *testing.T) {
 	failing.Outcome, failing.end = revision.Failed, epoch.Add(time.Minute)
 	back := deploy{deployed: deployed{"id", 3, true, revision.Completed}, service: "web", start: failing.end, end: failing.end}
 	r.set(satl.Healthy, 1, nil)
-	r.web.Rollout = &satl.Rollout{State: swarm.UpdateStateRollbackStarted, Message: "update rolled back due to failure: " + secret}
+	r.web.Rollout = &satl.Rollout{State: swarm.UpdateStateRollbackStarted, Message: "update rolled back due to failure: " + secret, Failure: exits}
 	if found := j.advance(observation{Status: r.status, deploys: []deploy{failing, back}}); len(found) != 1 || found[0].Incident != "1" {
 		t.Errorf("found %+v", found)
 	}
@@ -339,7 +347,7 @@ func TestFailedDeployIsOneIncident(t *testing.T) {
 func TestPauseIsNotBlamedOnLostNode(t *testing.T) {
 	r := newRig(t)
 	r.set(satl.Degraded, 1, &satl.Problem{Kind: satl.NodeLost, Cause: "node n2 does not answer"})
-	r.web.Rollout = &satl.Rollout{State: swarm.UpdateStatePaused}
+	r.web.Rollout = &satl.Rollout{State: swarm.UpdateStatePaused, Failure: exits}
 	if pause := Find(r.status)[0]; pause.Kind != satl.FindingRollout || pause.Cause != exits.Cause {
 		t.Errorf("found %+v", pause)
 	}

@@ -3,7 +3,6 @@
 package incident
 
 import (
-	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/internal/model/progress"
 	"satld/internal/model/rolloutstate"
 )
 
@@ -81,9 +79,9 @@ func Find(s satl.Status) []Sighting {
 	return all
 }
 
-// LostNode returns the node whose silence breaks a service, or "". That of a job may be long past.
+// LostNode returns the node whose silence breaks a service, or "".
 func LostNode(d satl.Diagnosis) string {
-	if d.Job || !d.State.Broken() || d.Problem == nil || d.Problem.Kind != satl.NodeLost {
+	if !d.State.Broken() || d.Problem == nil || d.Problem.Reason != satl.NodeSilent {
 		return ""
 	}
 	return d.Problem.Node
@@ -125,7 +123,7 @@ func (all *sightings) addService(d satl.Diagnosis, now time.Time) {
 	if r.Paused() {
 		all.add(topicDeploy, explain(subject, r.Started, r.Message, causeOfPause(d)), satl.FindingRollout, failed+"paused")
 	} else if rolledBackLately(r, now) {
-		all.add(topicDeploy, explain(subject, r.Started, r.Message, d.LastFailure), satl.FindingRollout, failed+"rolled back")
+		all.add(topicDeploy, explain(subject, r.Started, r.Message, r.Failure), satl.FindingRollout, failed+"rolled back")
 	}
 	if !d.State.Broken() {
 		return
@@ -154,10 +152,14 @@ func (all *sightings) addService(d satl.Diagnosis, now time.Time) {
 
 // causeOfPause returns why the rollout of a service is paused, or nil.
 func causeOfPause(d satl.Diagnosis) *satl.Problem {
-	if progress.HasUnrelatedProblem(d) {
-		return d.LastFailure
+	failure := d.Rollout.Failure
+	if failure == nil || d.Problem != nil && d.Problem.Kind == satl.RolloutPaused { // that quotes the failure, and has the ways out
+		return d.Problem
 	}
-	return cmp.Or(d.Problem, d.LastFailure)
+	if p := d.Problem; p != nil && p.Reason == failure.Reason && p.Facts == failure.Facts && p.Kind == failure.Kind {
+		return p // its advice knows the circumstances
+	}
+	return failure
 }
 
 // explain returns a finding with the texts of p. Without one, message is its evidence: it may quote a probe's output.
@@ -165,7 +167,10 @@ func explain(subject satl.Subject, since time.Time, message string, p *satl.Prob
 	if p == nil {
 		return satl.Finding{Subject: subject, Since: since, Advice: "See `satl status " + subject.Name + "`.", Evidence: []string{message}}
 	}
-	return satl.Finding{Subject: subject, Since: since, Problem: p.Kind, Cause: p.Cause, Advice: p.Advice, Steps: p.Steps, Evidence: p.Evidence, Console: p.Console}
+	return satl.Finding{
+		Subject: subject, Since: since, Problem: p.Kind, Reason: p.Reason, Facts: p.Facts, TaskID: p.TaskID,
+		Cause: p.Cause, Advice: p.Advice, Steps: p.Steps, Evidence: p.Evidence, Console: p.Console,
+	}
 }
 
 // rolledBackLately reports whether a rollout, which may be nil, is an automatic rollback that runs or has just ended.

@@ -58,6 +58,7 @@ type Cluster interface {
 type Notifier struct {
 	Cluster   Cluster
 	Status    func(ctx context.Context, serviceIDs ...string) (satl.Status, error)
+	Failures  incident.Failures
 	NodeName  string
 	StateDir  string
 	Boot      string            // identifies this start of the machine

@@ -112,6 +112,7 @@ func (r *rig) start() {
 	r.stop()
 	r.n = &Notifier{
 		Cluster: r, NodeName: "m1", StateDir: r.dir, Boot: "boot" + r.boot, Transport: roundTripper(r.receive), Log: slog.New(slog.NewTextHandler(&r.log, nil)),
+		Failures: func(context.Context, []*api.Task) (map[string]*satl.Problem, error) { return nil, nil },
 		Status: func(context.Context, ...string) (satl.Status, error) {
 			s := statusAt(0, nil)
 			if r.down.Load() {
@@ -122,7 +123,7 @@ func (r *rig) start() {
 		},
 	}
 	if r.examiner != nil {
-		r.n.Status = r.examiner.Status
+		r.n.Status, r.n.Failures = r.examiner.Status, r.examiner.Failures
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := loop.Go(func() {

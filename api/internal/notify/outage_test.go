@@ -16,6 +16,7 @@ import (
 	"satld/api/satl"
 	"satld/cluster"
 	"satld/cluster/peers"
+	"satld/internal/model/condition"
 	"satld/internal/model/diskspace"
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
@@ -101,6 +102,32 @@ func TestAlarmAfterAMinuteWithoutAServingTask(t *testing.T) {
 			}
 		})
 	})
+}
+
+// Each new task passes, hangs after 8 s, and is found out 16 s later.
+func TestAlarmAlthoughNewTasksPassBriefly(t *testing.T) {
+	hung := func() *api.Task {
+		t := task(api.TaskStateRunning)
+		condition.Condition{Health: condition.Failing}.Put(&t.Status)
+		return t
+	}
+	for _, recovers := range []bool{false, true} {
+		withDiagnosis(t, func(r *rig) {
+			r.deploy("web", task(api.TaskStateRunning))
+			r.expect(time.Minute+time.Second, "")
+			r.deploy("web", hung())
+			r.expect(20*time.Second, "")
+			r.deploy("web", task(api.TaskStateRunning))
+			if r.expect(24*time.Second, ""); recovers {
+				r.expect(10*time.Minute, "")
+				return
+			}
+			r.deploy("web", hung())
+			r.expect(10*time.Second, "")
+			r.deploy("web", task(api.TaskStateStarting))
+			r.expect(6*time.Second+period, "", satl.EventAlarm)
+		})
+	}
 }
 
 func TestLongerDelayCountsFromTheStartOfTheOutage(t *testing.T) {

@@ -118,7 +118,7 @@ func play(t rapid.TB, until int, spells []spell, elections ...int) (messages []s
 func TestPlan(t *testing.T) {
 	const ever, rolledBack = 1 << 30, "update rolled back due to failure"
 	lost := func(d *satl.Diagnosis) {
-		d.State, d.Problem = satl.Degraded, &satl.Problem{Kind: satl.NodeLost, Node: "n2", Cause: "node n2 does not answer"}
+		d.State, d.Problem = satl.Degraded, &satl.Problem{Kind: satl.NodeLost, Reason: satl.NodeSilent, Node: "n2", Cause: "node n2 does not answer"}
 	}
 	for name, c := range map[string]struct {
 		spells    []spell

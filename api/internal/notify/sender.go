@@ -150,7 +150,7 @@ func (s *sender) lead(ctx context.Context) (rest time.Duration, err error) {
 		return rest, err
 	}
 	if s.recorder == nil {
-		s.recorder = &incident.Recorder{Reader: &s.incidents, Store: s.Cluster.Store(), Status: s.Status, Log: s.Log}
+		s.recorder = &incident.Recorder{Reader: &s.incidents, Store: s.Cluster.Store(), Failures: s.Failures, Log: s.Log}
 	}
 	sightings, err := s.recorder.Record(ctx, status, s.mark.Gap(begun))
 	if err != nil {

@@ -29,7 +29,11 @@ const (
 type Record struct {
 	First time.Time // when it was first seen to serve
 	Lost  time.Time `json:",omitzero"` // when it lost its last serving task; zero if it served at the last pass
+	Last  Outage    `json:",omitzero"` // that has ended; zero during the next one
 }
+
+// Outage is a time without a serving task.
+type Outage struct{ Start, End time.Time }
 
 // Of returns the record of a service.
 func Of(tx store.ReadTx, serviceID string) (Record, error) {
@@ -43,10 +47,14 @@ func Of(tx store.ReadTx, serviceID string) (Record, error) {
 // after returns the record that follows from a diagnosis. A new outage has begun after the previous pass.
 func (r Record) after(d satl.Diagnosis, previous, now time.Time) Record {
 	switch {
+	case d.Serving > 0 && !r.Lost.IsZero():
+		return Record{First: cmp.Or(r.First, now), Last: Outage{r.Lost, now}}
 	case d.Serving > 0:
-		return Record{First: cmp.Or(r.First, now)}
+		return Record{First: cmp.Or(r.First, now), Last: r.Last}
 	case d.OutageSince.IsZero(): // it was stopped, has completed, or has yet to serve
 		return Record{}
+	case r.Lost.IsZero() && d.OutageSince.Before(r.Last.End): // it was not over
+		return Record{First: r.First, Lost: d.OutageSince}
 	case r.Lost.IsZero():
 		lost := loop.Later(d.OutageSince, previous)
 		return Record{First: cmp.Or(r.First, lost), Lost: lost} // it may have served only between two passes

@@ -66,7 +66,7 @@ var (
 // A task runs, but gets no traffic.
 var (
 	NodeSilent = Statement{
-		reason: "node-silent", class: satl.NodeLost, cause: "node {node} does not answer",
+		reason: satl.NodeSilent, class: satl.NodeLost, cause: "node {node} does not answer",
 		try: "Check the machine and its network. Its tasks are replaced on other nodes once it counts as down.",
 	}
 	NodeShutsDown = Statement{
