@@ -106,10 +106,11 @@ func (s Sight) staysBroken(since time.Time) bool {
 // stranded reports whether a rollout has waited for the node with its data or its address for longer than for any other
 // node. The leader sets no deadline for that, because the old version needs that node too.
 func (s Sight) stranded(since time.Time) bool {
-	if step := s.Diagnosis.Step; s.Diagnosis.Problem.Kind != satl.Placement || step != nil && step.Kind == satl.StepStop {
-		return false
+	if step := s.Diagnosis.Step; step != nil && step.Kind == satl.StepStop {
+		return false // its predecessor is about to hand over
 	}
-	return slices.ContainsFunc(s.Tasks, func(t *api.Task) bool {
+	kind := s.Diagnosis.Problem.Kind
+	return (kind == satl.Placement || kind == satl.Constraint) && slices.ContainsFunc(s.Tasks, func(t *api.Task) bool {
 		unallocated := t.Status.State == api.TaskStateNew && t.DesiredState < api.TaskStateShutdown
 		return unallocated && s.Now.Sub(loop.Later(since, created(t))) >= settleTime+Patience
 	})

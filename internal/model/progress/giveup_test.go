@@ -73,6 +73,7 @@ func TestGiveUpOnOneService(t *testing.T) {
 		"overloaded, but serving":             {downAt(600, satl.Overloaded), degraded, false},
 		"a rollout decides":                   {downAt(11, satl.Exits, 1, 6, 11), func(s *Sight) { s.Diagnosis.Rollout = &satl.Rollout{State: "updating"} }, false},
 		"a rollout waits for a lost node":     {downAt(70, satl.Placement), rollsOut(api.TaskStateNew), true},
+		"which a constraint names too":        {downAt(70, satl.Constraint), rollsOut(api.TaskStateNew), true},
 		"and that node may only reboot":       {downAt(50, satl.Placement), rollsOut(api.TaskStateNew), false},
 		"a rollout finds no node":             {downAt(70, satl.Placement), rollsOut(api.TaskStatePending), false},
 		"a job is retried without end":        {downAt(11, satl.Exits, 1, 6, 11), job(0), true},
