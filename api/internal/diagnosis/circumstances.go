@@ -29,9 +29,9 @@ func (x *exam) addCircumstances() {
 	apply(x.ofRollout, ranBesideOld)
 }
 
-// ranBesideOld applies to a new task that has failed while its predecessor ran.
+// ranBesideOld applies to a new task that has crashed while its predecessor had the same data, at the user's wish.
 func ranBesideOld(x *exam, p *problem.Problem) {
-	if x.Service.UpdateStatus == nil || !slices.Contains([]satl.ProblemKind{satl.Exits, satl.ProbeFails, satl.NotReady}, p.Kind()) {
+	if x.Service.UpdateStatus == nil || !p.Is(problem.Crashed) || p.Kind() != satl.Exits || !traits.OfService(&x.Service.Spec).Stores() {
 		return
 	}
 	before := p.At
@@ -41,10 +41,7 @@ func ranBesideOld(x *exam, p *problem.Problem) {
 	older := func(t *api.Task) bool {
 		return t.Status.State == api.TaskStateRunning && created(t).Before(before) && x.taskName(t.Slot, t.NodeID) == p.Task
 	}
-	if !slices.ContainsFunc(x.Tasks, older) || notInstalled.MatchString(p.LastWords) || badSyntax.MatchString(p.LastWords) {
-		return
-	}
-	if d := traits.OfService(&x.Service.Spec); d.Single || d.Overlap != traits.Freely { // else its replicas run side by side anyway
+	if slices.ContainsFunc(x.Tasks, older) {
 		p.Add(problem.RanBesideOld)
 	}
 }

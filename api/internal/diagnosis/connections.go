@@ -3,6 +3,7 @@
 package diagnosis
 
 import (
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,23 +12,38 @@ import (
 	"satld/healthcheck"
 )
 
-// This file has the rules for a log that complains about another service.
+// This file has the rows for a log that complains about another service.
+
+var (
+	// loopback matches a name of the task itself.
+	loopback = regexp.MustCompile(`\blocalhost\b|\b127\.0\.0\.1\b|(?:^|[^\w:])::1\b`)
+	// hostAndPort matches an endpoint, as in db:5432 or "db" (10.0.0.2), port 5432.
+	hostAndPort = regexp.MustCompile(`([\w.-]+|(?:^|[^\w:])::1)(?:" \([\w.:]+\))?(?:\]?:|['")]*,? port[ =])(\d{1,5})\b`)
+)
 
 // missesServer reports whether a task's log says that it cannot reach a server.
 func missesServer(e healthcheck.Evidence) bool {
 	return e.Console != nil && slices.ContainsFunc(e.Console.Lines, func(line string) bool {
-		return refusal.MatchString(line) || unresolved.MatchString(line)
+		return refusal.says.MatchString(line) || unresolved.says.MatchString(line)
 	})
 }
 
-// refusedConnection compares the endpoints that have refused a task with those on which the other services listen.
-func refusedConnection(l logFacts) steps {
-	for _, line := range slices.Backward(matching(l.e.Console.Lines, refusal)) {
-		endpoints := hostAndPort.FindAllStringSubmatch(line, -1)
-		if len(endpoints) == 0 { // Python names none
-			endpoints = hostAndPort.FindAllStringSubmatch(l.settingsText(), -1)
+// missingNetwork needs a service that the task names as a host, and that shares no network with it.
+func missingNetwork(l logFacts) steps {
+	for _, s := range l.servers {
+		asHost := func(variable string) bool { return strings.HasSuffix(variable, "HOST="+s.key) }
+		inSettings := connectsTo(&l.Service.Spec, &s.service.Spec) || slices.ContainsFunc(l.container().Env, asHost) // Python's error has no name
+		if s.apart && (mentions(l.lines, s.key) || inSettings) {
+			return steps{problem.NoCommonNetwork.With(given{Service: s.key})}
 		}
-		for _, m := range endpoints {
+	}
+	return nil
+}
+
+// wrongEndpoint compares the endpoints that have refused a task with those on which the other services listen.
+func wrongEndpoint(l logFacts) steps {
+	for _, line := range slices.Backward(l.lines) {
+		for _, m := range hostAndPort.FindAllStringSubmatch(line, -1) {
 			port, err := strconv.ParseUint(m[2], 10, 16)
 			if err != nil {
 				continue
@@ -54,10 +70,7 @@ func (l logFacts) refusedBy(host string, port uint16) steps {
 	}
 	s := l.servers[i]
 	switch f := (given{Service: s.key, Port: port, Target: s.targetOf(port), Ports: s.open()}); {
-	case slices.Contains(f.Ports, port) && l.e.Failing() && !hasCrashed(l.e):
-		return nil // the task has outlived that refusal
-	case slices.Contains(f.Ports, port):
-		return steps{problem.ServerWasLate.With(f)}
+	case slices.Contains(f.Ports, port): // it listens by now
 	case slices.ContainsFunc(s.listening, onPort):
 		return steps{problem.ServerOnLoopback.With(f)}
 	case f.Target != 0 && f.Target != port:
@@ -89,46 +102,4 @@ func (l logFacts) refusedByItself(port uint16) steps {
 		}
 	}
 	return nil
-}
-
-// unresolvedName explains a host name that a task cannot resolve.
-func unresolvedName(l logFacts) steps {
-	lines := matching(l.e.Console.Lines, unresolved)
-	if len(lines) == 0 {
-		return nil
-	}
-	if slices.ContainsFunc(lines, restOfPassword.MatchString) {
-		return steps{problem.PasswordAsHost}
-	}
-	inLog, inSettings := l.serversIn(strings.Join(lines, "\n")), l.serversIn(l.settingsText())
-	for _, s := range slices.Concat(inLog, inSettings) {
-		if s.apart {
-			return steps{problem.NoCommonNetwork.With(given{Service: s.key})}
-		}
-	}
-	if len(inLog) > 0 {
-		return steps{problem.NameWasLate.With(given{Service: inLog[0].key, Text: inLog[0].service.Spec.Annotations.Name})}
-	}
-	var names []string
-	for _, s := range l.servers {
-		names = append(names, s.key)
-	}
-	if len(names) == 0 {
-		return steps{problem.UnknownName}
-	}
-	return steps{problem.UnknownName, problem.KnownNames.With(given{Names: names})}
-}
-
-// serversIn returns the servers that a text names as hosts.
-func (l logFacts) serversIn(text string) []server {
-	hosts := hostName.FindAllStringSubmatch(text, -1)
-	return slices.DeleteFunc(slices.Clone(l.servers), func(s server) bool {
-		return !slices.ContainsFunc(hosts, func(m []string) bool { return s.is(m[1]) })
-	})
-}
-
-// settingsText returns the command and the environment of the service, for a search. It may hold passwords.
-func (l logFacts) settingsText() string {
-	c := l.container()
-	return strings.Join(slices.Concat(c.Command, c.Args, c.Env), "\n")
 }

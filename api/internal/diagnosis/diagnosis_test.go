@@ -366,7 +366,7 @@ func TestOf(t *testing.T) {
 			if !d.State.Broken() {
 				return
 			}
-			if p := d.Problem; p.Advice == "" || !strings.Contains(fmt.Sprint(p.Evidence, p.Console, p.Advice), c.more) {
+			if p := d.Problem; (p.Advice == "") != (p.Reason == "cannot-start") || !strings.Contains(fmt.Sprint(p.Evidence, p.Console, p.Advice), c.more) {
 				t.Errorf("the problem lacks %q or advice: %+v", c.more, p)
 			}
 		})

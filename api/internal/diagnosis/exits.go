@@ -37,50 +37,34 @@ func ended(in *Input, spec *api.TaskSpec, e healthcheck.Evidence) *problem.Probl
 
 // defective returns the problem of a task whose command cannot be executed.
 func defective(in *Input, d program.Defect) *problem.Problem {
-	return in.has(problem.Defective.With(given{Defect: d, Path: d.Program})).Instead(createdSource(in, []string{d.Program})...)
+	return in.has(problem.Defective.With(given{Defect: d, Path: d.Program})).Instead(missingSource(logFacts{Input: in, lines: []string{d.Program}})...)
 }
 
 // exit returns the problem of a process that has ended.
 func exit(in *Input, code int, e healthcheck.Evidence) *problem.Problem {
-	f, silent := given{ExitCode: code}, e.Console != nil && len(e.Console.Lines) == 0
+	f := given{ExitCode: code}
 	p := in.has(problem.Crashed.With(f))
 	switch signal := syscall.Signal(code - 128); {
 	case code == 0:
-		p = in.has(problem.ExitsAndRestarts).Lead(doubtsOnCommand(in)...)
+		p = in.has(problem.ExitsAndRestarts)
+		if c := in.container(); slices.Contains(slices.Concat(c.Command, c.Args), "&&") {
+			p.Lead(problem.RunsWithoutShell)
+		}
 	case code < 0:
 		p = in.has(problem.ExitUnknown)
 	case code == 126, code == 127:
-		p.Instead(problem.ShellCode)
+		p.Lead(problem.ShellCode)
 	case signal > 0 && signal <= syscall.SIGTERM:
 		p.Add(problem.BySignal.With(f))
 	}
-	if silent {
-		p.Add(problem.Seen.With(given{Text: e.Console.Note}))
+	switch {
+	case e.Console == nil:
+	case len(e.Console.Lines) == 0:
+		p.Add(seen(e.Console.Note)...)
+	case code == 127:
+		p.Instead(mistakeOfImage(complaintIn(stderrLast(e.Console)))...)
 	}
-	if silent && code > 0 && code != 126 && code != 127 {
-		p.Instead(problem.LogsElsewhere)
-	}
-	if code == 127 && e.Console != nil {
-		if mistake := mistakeOfImage(complaintIn(stderrLast(e.Console))); mistake != nil {
-			return p.Instead(mistake...)
-		}
-	}
-	if code > 0 {
-		suspectLog(in, p, e)
-	}
-	suspectMounts(in, p, e)
+	suspectLog(in, p, e)
 	suspectResources(in, p, e)
 	return p
-}
-
-// doubtsOnCommand returns why the command of a service may not start its application.
-func doubtsOnCommand(in *Input) []problem.Statement {
-	switch argv := slices.Concat(in.container().Command, in.container().Args); {
-	case in.local: // its spec lacks the command
-	case len(argv) == 0:
-		return []problem.Statement{problem.RunsImageCommand}
-	case slices.Contains(argv, "&&"):
-		return []problem.Statement{problem.RunsWithoutShell}
-	}
-	return nil
 }

@@ -97,7 +97,9 @@ func couldNotStart(end ending) *problem.Problem {
 	why := strings.TrimPrefix(end.status, "start container: ") // one cause, whichever step has met it
 	p := end.has(problem.CannotStart.With(given{Text: why, Node: end.Host(end.task.NodeID)}))
 	p.Instead(mistakeOfImage(end.status)...)
-	p.Instead(createdSource(end.Input, matching([]string{end.status}, notAFile))...)
+	if notAFile.MatchString(end.status) {
+		p.Instead(missingSource(logFacts{Input: end.Input, lines: []string{end.status}})...)
+	}
 	if reason.HiddenFile.In(end.status) {
 		p.Instead(problem.HiddenFile)
 	}

@@ -7,29 +7,27 @@ import (
 	"testing"
 
 	"github.com/moby/swarmkit/v2/api"
-
-	"satld/healthcheck"
 )
 
 func TestFailureBesideOldTaskNamesStopFirst(t *testing.T) {
 	for name, c := range map[string]struct {
-		replicas uint64
-		age      int // of the task that runs
-		log      string
-		named    bool
+		data  bool
+		age   int // of the task that runs
+		named bool
 	}{
-		"start-first":      {1, 600, "error: the database is locked", true},
-		"syntax error":     {1, 600, "SyntaxError: expected ':'", false},
-		"stop-first":       {1, 8, "", false},
-		"several replicas": {2, 600, "", false},
+		"start-first": {true, 600, true},
+		"no data":     {false, 600, false},
+		"stop-first":  {true, 8, false},
 	} {
 		w := newWorld()
-		w.Service.Spec.GetReplicated().Replicas = c.replicas
+		if c.data {
+			w.container().Mounts = []api.Mount{{Type: api.MountTypeVolume, Source: "data", Target: "/data"}}
+		}
 		w.Service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_ROLLBACK_COMPLETED, Message: "update rolled back ", CompletedAt: stamp(5)}
 		w.task(api.TaskStateRunning, c.age, c.age)
 		crash := w.task(api.TaskStateFailed, 20, 10)
 		crash.DesiredState, crash.Status.Err = api.TaskStateShutdown, crashed
-		w.Evidence[crash.ID] = healthcheck.Evidence{Console: healthcheck.Tail([]string{c.log})}
+		crash.Status.RuntimeStatus = &api.TaskStatus_Container{Container: &api.ContainerStatus{ExitCode: 3}}
 		if p := Of(w.Input).LastFailure; p == nil || strings.Contains(p.Advice, "--update-order stop-first web`") != c.named {
 			t.Errorf("%s: %+v", name, p)
 		}

@@ -205,6 +205,9 @@ func (f failingProbe) fromOutside() problem.Statement {
 	return problem.ProbeOpenPort.With(given{Port: port, Replaces: probeCommandKeys(f.in)})
 }
 
+// clientStatus matches how curl, wget and Python report an HTTP status.
+var clientStatus = regexp.MustCompile(`(?:returned error: (?:HTTP/\S+ )?|ERROR |HTTP Error )([45]\d\d)\b`)
+
 func commandFails(f failingProbe) *problem.Problem {
 	run, ran := f.command()
 	if !ran {

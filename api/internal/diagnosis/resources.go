@@ -3,7 +3,6 @@
 package diagnosis
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -57,18 +56,12 @@ func suspectResources(in *Input, p *problem.Problem, e healthcheck.Evidence) {
 	if c := e.Compute; c != nil && c.OOMKills > 0 {
 		p.Add(problem.ProcessKilled, moreMemory(in))
 	}
-	if len(e.Volumes) == 0 {
-		return
-	}
-	const roomy = 1 << 30 // a program removes the file that did not fit, so its volume need not be full
-	tightest := slices.MinFunc(e.Volumes, func(a, b diskspace.Disk) int { return cmp.Compare(a.Free, b.Free) })
-	complains := e.Console != nil && slices.ContainsFunc(e.Console.Lines, noSpace.MatchString)
-	if i := slices.IndexFunc(e.Volumes, func(d diskspace.Disk) bool { return d.Level == diskspace.Full }); i >= 0 {
+	if i := slices.IndexFunc(e.Volumes, isFull); i >= 0 {
 		p.Suspect(problem.DiskFull.With(given{Disk: e.Volumes[i]}))
-	} else if complains && tightest.Free <= roomy {
-		p.Suspect(problem.DiskFull.With(given{Disk: tightest}))
 	}
 }
+
+func isFull(d diskspace.Disk) bool { return d.Level == diskspace.Full }
 
 // stallOf returns what a task waits for while its probe hangs.
 func stallOf(spec *api.TaskSpec, s condition.Stall) (all []problem.Statement) {

@@ -36,7 +36,7 @@ var (
 	EndTheWaitWithCare = Statement{try: "If the new version is broken and has not upgraded any data, end the wait with {roll back}."}
 
 	RanBesideOld = Statement{
-		try:  "The old task was still running. If the two cannot run at once, as with a lock, stop it first",
+		try:  "The old task was still running with the same data. If the two cannot run at once, as with a lock, stop it first",
 		edit: edit{remedy.UpdateOrder.To(swarm.UpdateOrderStopFirst)}, then: "Then deploy again.",
 	}
 

@@ -25,14 +25,10 @@ var Seen = Statement{seen: "{text}"}
 
 // A process has ended.
 var (
-	Crashed = Statement{
-		reason: "crashed", class: satl.Exits, cause: "crashes with exit code {exit code}",
-		try: "Correct the error that its last log lines name, and {redeploy}. " + wholeLog,
-	}
-	BySignal      = Statement{cause: "{cause} ({signal})"}
-	ShellCode     = Statement{try: "Shells use this code for a program that is missing or cannot be executed: its last log lines may name it. " + wholeLog}
-	LogsElsewhere = Statement{try: "It may log to a file instead. Check its command and settings with `satl service inspect --pretty {service}`."}
-	WholeLog      = Statement{try: wholeLog}
+	Crashed   = Statement{reason: "crashed", class: satl.Exits, cause: "crashes with exit code {exit code}", try: wholeLog}
+	BySignal  = Statement{cause: "{cause} ({signal})"}
+	ShellCode = Statement{try: "Shells use this code for a program that is missing or cannot be executed: its last log lines may name it."}
+	WholeLog  = Statement{try: wholeLog}
 
 	ExitUnknown = Statement{
 		reason: "exit-unknown", class: satl.Exits, cause: "has ended with an unknown exit code",
@@ -47,8 +43,6 @@ var (
 		reason: "exited-restarted", class: satl.Exits, cause: "exits with code 0, and is restarted",
 		try: "Keep the application in the foreground. If it is meant to end, like a migration, say so", edit: edit{remedy.NoRestart.On()},
 	}
-	RunsImageCommand = Statement{try: "It runs its image's CMD, so check that this starts the application: " +
-		`a Dockerfile without one inherits that of its base image, and an entrypoint script must end with exec "$@".`}
 	RunsWithoutShell = Statement{try: "Its command runs without a shell, so nothing after && is started: put the command in quotes after sh -c."}
 
 	WorkerExited = Statement{
@@ -74,10 +68,7 @@ const inDockerfile = " in the Dockerfile of the image, and {rebuild}."
 
 // A process cannot be started.
 var (
-	CannotStart = Statement{
-		reason: "cannot-start", class: satl.StartFails, cause: "cannot be started: {text}",
-		try: "Check its command, user, mounts and devices with `satl service inspect --pretty {service}`, and that node {node} has them.",
-	}
+	CannotStart  = Statement{reason: "cannot-start", class: satl.StartFails, cause: "cannot be started: {text}"}
 	StartUnknown = Statement{reason: "start-unknown", class: satl.StartFails, cause: "cannot be started", try: "The log of satld on its node has the error."}
 	Defective    = Statement{reason: "defective-program", class: satl.StartFails, key: "command", cause: "cannot be started: {defect}", try: "{defect remedy} Then {redeploy}."}
 	NoCommand    = Statement{

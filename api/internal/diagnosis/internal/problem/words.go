@@ -45,7 +45,10 @@ func (p *Problem) words() words {
 		case first:
 			w.advice = advice.Then(w.advice)
 		case likelier:
-			w.advice = advice.Then(remedy.Say("If that is not the reason:")).Then(w.advice)
+			if len(w.advice) > 0 {
+				advice = advice.Then(remedy.Say("If that is not the reason:"))
+			}
+			w.advice = advice.Then(w.advice)
 		case only:
 			w.advice = advice
 		}
