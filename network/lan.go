@@ -14,6 +14,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"satld/internal/host/finding"
+	"satld/internal/model/reason"
 	"satld/network/internal/pathprobe"
 )
 
@@ -159,7 +160,7 @@ func (c *containers) checkUnused(ctx context.Context, p Place) error {
 			return fmt.Errorf("network %s: ask who has %s: %w", n.Name, addr, err)
 		}
 		if owner != "" {
-			return fmt.Errorf("network %s: address %s: Address already in use, by %s: %w", n.Name, addr, owner, errdefs.ErrConflict)
+			return fmt.Errorf("network %s: address %s%v%s: %w", n.Name, addr, reason.AddressTaken, owner, errdefs.ErrConflict)
 		}
 	}
 	return nil

@@ -225,3 +225,16 @@ func TestNotes(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedStartGetsAFittingStepOrNone(t *testing.T) {
+	for status, want := range map[string]string{
+		"network lan: address 192.0.2.7: Address already in use, by 02:00:00:00:00:01: conflict": "Give the service another address",
+		"start container: runc create: no result within 30s: context deadline exceeded":          "",
+	} {
+		w := newWorld()
+		w.failed(status, 0)
+		if got := Of(w.Input).Problem.Advice; !strings.HasPrefix(got, want) || want == "" && got != "" {
+			t.Errorf("%s: %q", status, got)
+		}
+	}
+}

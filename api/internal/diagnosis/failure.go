@@ -42,6 +42,7 @@ func failure(in *Input, t *api.Task) *problem.Problem {
 		wasUnhealthy,
 		hasExited,
 		lackedImage,
+		lostItsAddress,
 		couldNotStart,
 	))
 }
@@ -92,10 +93,19 @@ func lackedImage(end ending) *problem.Problem {
 	return failedPull(end.Input, &end.task.Spec, end.status).Add(problem.Seen.With(given{Text: end.status}))
 }
 
+func lostItsAddress(end ending) *problem.Problem {
+	if !reason.AddressTaken.In(end.status) {
+		return nil
+	}
+	return end.has(problem.AddressTaken.With(given{Text: end.why()}))
+}
+
+// why returns the error of a task that was not started. It is the same whichever step has met it.
+func (end ending) why() string { return strings.TrimPrefix(end.status, "start container: ") }
+
 // couldNotStart applies to any task.
 func couldNotStart(end ending) *problem.Problem {
-	why := strings.TrimPrefix(end.status, "start container: ") // one cause, whichever step has met it
-	p := end.has(problem.CannotStart.With(given{Text: why, Node: end.Host(end.task.NodeID)}))
+	p := end.has(problem.CannotStart.With(given{Text: end.why(), Node: end.Host(end.task.NodeID)}))
 	p.Instead(mistakeOfImage(end.status)...)
 	if notAFile.MatchString(end.status) {
 		p.Instead(missingSource(logFacts{Input: end.Input, lines: []string{end.status}})...)

@@ -27,6 +27,7 @@ const (
 	OtherDigest                      // a node cannot get a pinned image, but has another one under its name
 	Withdrawn                        // a task runs, but gets no traffic; why follows
 	HiddenFile                       // a kept volume would hide a file of a task's image; its path follows
+	AddressTaken                     // another machine on a LAN has the fixed address of a task; that machine follows
 
 	// Of SwarmKit.
 
@@ -59,6 +60,7 @@ var table = [...]struct {
 	OtherDigest:        {"the digest differs: ", strings.Contains},
 	Withdrawn:          {"withdrawn: ", strings.HasPrefix},
 	HiddenFile:         {" has data, and would hide the image's new ", strings.Contains},
+	AddressTaken:       {": Address already in use, by ", strings.Contains},
 
 	SequenceConflict:    {"update out of sequence", strings.Contains},
 	FingerprintMismatch: {"remote CA does not match fingerprint", strings.Contains},

@@ -83,6 +83,10 @@ var (
 		cause: "{cause}: its command is a list that is not valid JSON, so a shell has taken it for the name of a program",
 		try:   `Write CMD and ENTRYPOINT with double quotes and commas, like ["program", "argument"],` + inDockerfile,
 	}
+	AddressTaken = Statement{
+		reason: "address-taken", class: satl.StartFails, key: "networks", cause: CannotStart.cause,
+		try: "Give the service another address, or take this one from the machine that has it. If a DHCP server has handed it out, exclude it from that server's range.",
+	}
 	HiddenFile = Statement{
 		reason: "hidden-file", class: satl.StartFails, key: "volumes",
 		try:  "If the service needs that data, mount a named volume only at the data's own directory. Otherwise give each task a new volume, with start-first",
