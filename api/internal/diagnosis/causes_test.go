@@ -238,3 +238,26 @@ func TestFailedStartGetsAFittingStepOrNone(t *testing.T) {
 		}
 	}
 }
+
+func TestWorkerThatIsKilledInALongJob(t *testing.T) {
+	for name, c := range map[string]struct {
+		served    bool
+		listening []healthcheck.Listener
+		advised   bool
+	}{
+		"a worker":            {true, nil, true},
+		"a server":            {true, []healthcheck.Listener{on80}, false},
+		"it has never passed": {false, nil, false},
+	} {
+		w := newWorld()
+		w.command("CMD", "check")
+		old, _ := w.failed(unhealthy, 0)
+		if c.served {
+			old.Status.Message = "started"
+		}
+		w.Evidence[old.ID] = exited(1, "", c.listening...)
+		if got := Of(w.Input).Problem.Advice; strings.Contains(got, "--health-replace-after 10m web`") != c.advised {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}

@@ -4,18 +4,22 @@ package diagnosis
 
 import (
 	"slices"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/internal/diagnosis/internal/problem"
 	"satld/api/satl"
+	"satld/healthcheck"
+	"satld/healthcheck/probe"
+	"satld/internal/model/condition"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/orchestrator/task"
 )
 
-// addCircumstances adds to the problems what the service's deploys say about them. The advice of a later rule comes first.
+// addCircumstances adds to the problems what the service's past and its deploys say about them. The advice of a later rule comes first.
 func (x *exam) addCircumstances() {
 	apply := func(p *problem.Problem, rules ...func(*exam, *problem.Problem)) {
 		for _, rule := range rules {
@@ -24,9 +28,24 @@ func (x *exam) addCircumstances() {
 			}
 		}
 	}
-	apply(x.problem, ranBesideOld, rollbackHasFailed, dataWasConverted, followsDeploy)
-	apply(x.last, ranBesideOld, followsDeploy)
+	apply(x.problem, killsWorker, ranBesideOld, rollbackHasFailed, dataWasConverted, followsDeploy)
+	apply(x.last, killsWorker, ranBesideOld, followsDeploy)
 	apply(x.ofRollout, ranBesideOld)
+}
+
+// killsWorker applies to a task without clients that has passed its probe, and was then stopped for failing it.
+func killsWorker(x *exam, p *problem.Problem) {
+	i := slices.IndexFunc(x.Tasks, func(t *api.Task) bool { return t.ID == p.TaskID })
+	if i < 0 || p.Kind() != satl.ProbeFails && p.Kind() != satl.Overloaded {
+		return
+	}
+	t, e := x.Tasks[i], x.evidence(x.Tasks[i])
+	probe := settingsFor(t, e)
+	killed := condition.Of(t).Cause == condition.Unhealthy && task.Served(t) && e.Failing()
+	isWorker := len(e.Listening) == 0 && len(specPorts(t)) == 0 && (probe.Kind == healthcheck.Exec || probe.Kind == healthcheck.File)
+	if killed && isWorker && probe.Action == healthcheck.Replace && probe.Profile != healthcheck.Gate {
+		p.Add(problem.MayBeLongJob.With(given{Limit: max(healthcheck.SustainedReplace(probe), 5*time.Minute)}))
+	}
 }
 
 // ranBesideOld applies to a new task that has crashed while its predecessor had the same data, at the user's wish.

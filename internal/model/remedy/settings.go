@@ -23,6 +23,7 @@ const (
 	ProbeAction
 	StartPeriod
 	StartLimit
+	ReplaceAfter
 	ReadyTCP
 	ReadyHTTP
 	ReadyPort
@@ -76,6 +77,7 @@ var spellings = [SettingCount]spelling{
 	ProbeAction:     {flag: "--health-action %s", key: "labels/satl.health.action"},
 	StartPeriod:     {flag: "--health-start-period %s", key: "healthcheck/start_period", plain: true},
 	StartLimit:      {flag: "--health-start-limit %s", key: "labels/satl.health.start-limit"},
+	ReplaceAfter:    {flag: "--health-replace-after %s", key: "labels/satl.health.replace-after"},
 	ReadyTCP:        {flag: "--ready-tcp %s", key: "labels/satl.ready.tcp"},
 	ReadyHTTP:       {flag: "--ready-http %s", key: "labels/satl.ready.http"},
 	ReadyPort:       {flag: "--ready-port %s", key: "labels/satl.ready.http.port"},

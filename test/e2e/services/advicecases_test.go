@@ -77,6 +77,21 @@ var brokenProjects = []brokenProject{
 		},
 	},
 	{
+		name: "longjob", settings: settings{remedy.ReplaceAfter}, says: "works on a long job",
+		web: `{` + controlled + `command: [sh, -c, "until test -e /control/go; do sleep 0.2; done; sleep 2; touch /tmp/busy; sleep 8; rm /tmp/busy; touch /tmp/done; exec sleep 1000"],
+			healthcheck: {test: "test ! -e /tmp/busy", interval: 500ms, timeout: 30s, retries: 1}, restart: always}`,
+		provoke: func(p *adviceProject) {
+			p.await("it serves", isHealthy)
+			harness.Touch(p.T, p.dir, "go")
+		},
+		cured: func(p *adviceProject) {
+			harness.Eventually(p.T, time.Minute, "a job completes", func() bool {
+				_, code := p.compose("exec", "web", "test", "-e", "/tmp/done")
+				return code == 0
+			})
+		},
+	},
+	{
 		name: "period", settings: settings{remedy.StartPeriod}, says: "raise its start period", cured: startsSlowly,
 		web: `{` + slowStart + `healthcheck: {test: "/app -probe http://127.0.0.1/", interval: 500ms, timeout: 30s, retries: 1, start_period: 1s, start_interval: 500ms}}`,
 	},

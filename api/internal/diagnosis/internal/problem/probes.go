@@ -86,6 +86,9 @@ var (
 	MayRecover        = Statement{try: recovers + "but only if it begins to use the CPU or the disk."}
 	RecoveryUnwatched = Statement{try: recovers + "because its node cannot tell a recovery from a hang."}
 
+	MayBeLongJob = Statement{
+		try: "If it fails its probe while it works on a long job, let it fail for longer than a job takes", edit: edit{remedy.ReplaceAfter.To("{longer}")},
+	}
 	AwaitsPeers = Statement{
 		try:  "If it needs its peers to pass, they cannot meet: a service's name leads only to healthy tasks. Change that for each of their services",
 		edit: edit{remedy.NotReady.On()},
