@@ -11,7 +11,6 @@ import (
 	"satld/api/internal/diagnosis/internal/problem"
 	"satld/api/satl"
 	"satld/healthcheck"
-	"satld/healthcheck/probe"
 	"satld/internal/model/condition"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/model/taskstate"

@@ -31,8 +31,7 @@ func missesServer(e healthcheck.Evidence) bool {
 // missingNetwork needs a service that the task names as a host, and that shares no network with it.
 func missingNetwork(l logFacts) steps {
 	for _, s := range l.servers {
-		asHost := func(variable string) bool { return strings.HasSuffix(variable, "HOST="+s.key) }
-		inSettings := connectsTo(&l.Service.Spec, &s.service.Spec) || slices.ContainsFunc(l.container().Env, asHost) // Python's error has no name
+		inSettings := connectsTo(&l.Service.Spec, &s.service.Spec) || hasHostVariable(&l.Service.Spec, &s.service.Spec) // Python's error has no name
 		if s.apart && (mentions(l.lines, s.key) || inSettings) {
 			return steps{problem.NoCommonNetwork.With(given{Service: s.key})}
 		}

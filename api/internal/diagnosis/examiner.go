@@ -152,7 +152,7 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 			in := &Input{ServiceView: viewOf(tx, svc, nodes), Now: now, Selected: len(ids) > 0, Silent: silent}
 			in.Jobs, in.Needs = awaitedJobs(in, tx), needs(tx, svc)
 			in.hidden = hiddenFromPeers(in, storepeek.EachService(tx))
-			in.neighbours = readNeighbours(in, tx)
+			in.neighbours, in.fronted = readNeighbours(in, tx), readFronted(in, tx)
 			in.apart, in.awaitedPeer = readApart(in, tx), readAwaitedPeer(in, tx)
 			in.conversion = orchestrator.ConversionOf(tx, svc, now)
 			in.Undone, in.undid = readUndone(tx, svc)

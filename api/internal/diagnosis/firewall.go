@@ -48,14 +48,19 @@ func readNeighbours(in *Input, tx store.ReadTx) neighbours {
 // sharesNetwork reports whether another service is in one of a service's networks, apart from the predefined ones.
 func sharesNetwork(s *api.Service, all iter.Seq[*api.Service]) bool {
 	for other := range all {
-		for _, n := range other.Spec.Task.Networks {
-			predefined := n.Target == networkops.HostID || n.Target == network.DefaultID
-			if other.ID != s.ID && !predefined && objects.InNetwork(s, n.Target) {
-				return true
-			}
+		if other.ID != s.ID && inOwnNetwork(s, other) {
+			return true
 		}
 	}
 	return false
+}
+
+// inOwnNetwork reports whether two services have a network in common, apart from the predefined ones.
+func inOwnNetwork(s, other *api.Service) bool {
+	return slices.ContainsFunc(other.Spec.Task.Networks, func(n *api.NetworkAttachmentConfig) bool {
+		predefined := n.Target == networkops.HostID || n.Target == network.DefaultID
+		return !predefined && objects.InNetwork(s, n.Target)
+	})
 }
 
 // droppedTraffic applies to a service with a serving task whose clients the firewall of its node keeps away.

@@ -52,6 +52,7 @@ type Input struct {
 	recent      recentDeploy                  // see readRecentDeploy
 	undid       undone                        // see readUndone
 	conversion  *orchestrator.Conversion
+	fronted     bool // see readFronted
 	hidden      bool // see hiddenFromPeers
 	local       bool // made from this node's containers, which lack most of the spec
 }

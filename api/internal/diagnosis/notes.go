@@ -95,8 +95,12 @@ func sharedPorts(x *exam) (all remarks) {
 func unusedPort(x *exam) remarks {
 	for _, s := range x.allSlots() {
 		r := condition.Of(s.task).Ports
-		if r != nil && len(r.Closed) > 0 && s.serving > 0 && !traits.TaskLifetime(s.task).IsJob() && !closedMatters(s.task, r) {
-			return remarks{x.has(problem.PortUnused.With(given{Closed: r.Closed[0]}))}
+		if r != nil && len(r.Closed) > 0 && s.serving > 0 && !traits.TaskLifetime(s.task).IsJob() && !x.closedMatters(s.task, r) {
+			f := given{Closed: r.Closed[0], Ports: r.Instead}
+			if x.fronted && len(r.Instead) > 0 {
+				return remarks{x.has(problem.PortUnusedBehindProxy.With(f))}
+			}
+			return remarks{x.has(problem.PortUnused.With(f))}
 		}
 	}
 	return nil

@@ -83,7 +83,7 @@ func replacesServingTask(in *Input) bool {
 	for _, t := range in.Tasks {
 		ran := t.Status.State == api.TaskStateRunning || condition.Of(t).Stop == condition.Ended
 		replaced := t.DesiredState == api.TaskStateShutdown && !task.EndedByItself(t)
-		if ran && replaced && passed(t) && !refuses(t) {
+		if ran && replaced && passed(t) && !in.refuses(t) {
 			lastStop = loop.Later(lastStop, taskstate.Of(t).Stop.OrderedAt)
 		}
 	}

@@ -59,6 +59,14 @@ func arePeers(a, b *api.ServiceSpec) bool {
 // unnumbered returns a name without the number at its end: "etcd" for etcd-1.
 func unnumbered(name string) string { return strings.TrimRight(name, "0123456789-_") }
 
+// hasHostVariable reports whether a variable such as DB_HOST has the name of another service.
+func hasHostVariable(from, to *api.ServiceSpec) bool {
+	return slices.ContainsFunc(from.Task.GetContainer().Env, func(variable string) bool {
+		name, value, _ := strings.Cut(variable, "=")
+		return strings.HasSuffix(name, "HOST") && swarmspec.HasName(to, value)
+	})
+}
+
 // connectsTo reports whether the command or environment of a service has NAME:PORT or tasks.NAME for another.
 func connectsTo(from, to *api.ServiceSpec) bool {
 	c := from.Task.GetContainer()

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/api/satl"
 	"satld/internal/host/platform"
 	"satld/internal/model/condition"
 	"satld/internal/model/policy"
@@ -101,6 +103,39 @@ func TestWrongPortDoesNotGetThePresetsTimeToStart(t *testing.T) {
 		task.Spec.GetContainer().Labels = map[string]string{"satl.health.tcp": "3000", "satl.health.start-limit": "5m"}
 		closed(task, condition.Ports{Closed: []condition.ClosedPort{to80}, Instead: c.instead})
 		if d := w.after(2 * time.Minute); d.State.Broken() != c.broken {
+			t.Errorf("%s: it is %s: %s", name, d.State, d.Summary)
+		}
+	}
+}
+
+func TestOnlyAProxyExcusesAClosedPort(t *testing.T) {
+	published := &api.Endpoint{Ports: []*api.PortConfig{{PublishedPort: 443, TargetPort: 443}}}
+	for name, c := range map[string]struct {
+		arrange func(web, other *world)
+		instead []uint16
+		want    satl.State
+	}{
+		"a proxy":            {func(_, other *world) { other.Service.Endpoint = published }, []uint16{3000}, satl.Healthy},
+		"a tunnel":           {func(_, other *world) { other.container().Args = []string{"--url", "http://web:3000"} }, []uint16{3000}, satl.Healthy},
+		"it listens nowhere": {func(_, other *world) { other.Service.Endpoint = published }, nil, satl.Down},
+		"its database":       {func(*world, *world) {}, []uint16{3000}, satl.Down},
+		"in another network": {func(_, other *world) { other.Service.Endpoint, other.Service.Spec.Task.Networks = published, nil }, []uint16{3000}, satl.Down},
+		"a published database": {func(web, other *world) {
+			other.Service.Endpoint, web.container().Env = published, []string{"DB_HOST=other"}
+		}, []uint16{3000}, satl.Down},
+	} {
+		web, other := newWorld(), newWorld()
+		web.Service.Spec.Task.Networks = []*api.NetworkAttachmentConfig{{Target: "back"}}
+		other.Service.Spec.Task.Networks = web.Service.Spec.Task.Networks
+		c.arrange(web, other)
+		closed(web.task(api.TaskStateRunning, 3, 0), condition.Ports{Closed: []condition.ClosedPort{to80}, Instead: c.instead})
+		s := store.NewMemoryStore(nil)
+		if err := s.Update(func(tx store.Tx) error { return other.save(tx, "other") }); err != nil {
+			t.Fatal(err)
+		}
+		s.View(func(tx store.ReadTx) { web.fronted = readFronted(&web.Input, tx) })
+		s.Close()
+		if d := web.after(time.Hour); d.State != c.want {
 			t.Errorf("%s: it is %s: %s", name, d.State, d.Summary)
 		}
 	}

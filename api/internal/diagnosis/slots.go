@@ -243,7 +243,7 @@ func (in *Input) outdated(t *api.Task) bool {
 }
 
 func (in *Input) serves(t *api.Task) bool {
-	return t.Status.State == api.TaskStateRunning && !in.Silent[t.ID] && NotServing(t, in.Nodes[t.NodeID], in.Now) == "" && !refuses(t)
+	return t.Status.State == api.TaskStateRunning && !in.Silent[t.ID] && NotServing(t, in.Nodes[t.NodeID], in.Now) == "" && !in.refuses(t)
 }
 
 // Ready reports whether no operator has withdrawn a task or its node, which may be nil.

@@ -98,7 +98,7 @@ func stepOfRunning(in *Input, t *api.Task, canaries *satl.Canaries) satl.Step {
 		return satl.Step{Kind: satl.StepWatch, Since: canaries.HealthySince, Until: canaries.PromoteAt}
 	case c.Unhealthy():
 		return satl.Step{Kind: satl.StepProbe, Since: entered(t)}
-	case refuses(t), watch.AwaitsListener:
+	case in.refuses(t), watch.AwaitsListener:
 		return satl.Step{Kind: satl.StepPort, Since: loop.Later(created(t), task.StartedAt(t))}
 	case watched:
 		return satl.Step{Kind: satl.StepWatch, Since: watch.Since, Until: watch.Until}

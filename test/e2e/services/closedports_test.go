@@ -4,10 +4,12 @@ package services
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"satld/api/satl"
 	"satld/test/e2e/internal/harness"
 )
 
@@ -24,6 +26,35 @@ func TestStatusOfPublishedPorts(t *testing.T) {
 		defer harness.Eventually(t, time.Minute, "the status of "+c[0]+" has the port", func() bool {
 			out, _ := d.Satl("status", c[0])
 			return strings.Contains(out, c[3]) && strings.Contains(out, "0/1 serving")
+		})
+	}
+}
+
+// The application publishes a port for a feature that is off, and gets its requests from another service.
+func TestUnusedPortBehindAProxyIsANote(t *testing.T) {
+	harness.Parallel(t)
+	d := harness.Loaded(t)
+	for i, probe := range []string{`{labels: {` + httpProbe + `}}`, `{}`} {
+		t.Run(probe, func(t *testing.T) {
+			p := newAdviceProject(d.ForTest(t), fmt.Sprint("shop", i), d.Port(i))
+			merge(p.file, p.parse(`services: {proxy: {image: "app:1", stop_grace_period: 1s, depends_on: [web], restart: always,
+				command: [sh, -c, "while sleep 0.2; do echo $$(/app -probe http://web/); done"]}}`))
+			p.set(webDefaults, probe, `{ports: ["PORT:2222"], restart: always}`)
+			p.up()
+			p.await("the port is a note", func(d satl.Diagnosis) bool {
+				unused := func(n satl.Note) bool { return n.Kind == satl.PortUnused }
+				return d.State == satl.Healthy && slices.ContainsFunc(d.Notes, unused) && !strings.Contains(adviceIn(d), "ports:")
+			})
+			before, _ := p.compose("logs", "proxy")
+
+			p.set(`{image: "app:2"}`)
+			p.up()
+			after, _ := p.compose("logs", "proxy")
+			for line := range strings.Lines(strings.TrimPrefix(after, before)) {
+				if !strings.Contains(line, "200 OK") {
+					t.Errorf("a request has failed: %s", line)
+				}
+			}
 		})
 	}
 }

@@ -47,7 +47,11 @@ var (
 
 // Notes about ports and clients.
 var (
-	PortUnused     = Statement{note: satl.PortUnused, cause: "{closed port}", try: "Unless the application opens it on demand, remove the port."}
+	PortUnused            = Statement{note: satl.PortUnused, cause: "{closed port}", try: "Unless the application opens it on demand, remove the port."}
+	PortUnusedBehindProxy = Statement{
+		note: satl.PortUnused, cause: "{closed port}; other services reach the task on {ports}",
+		try: "If that port is for a feature that is off, remove it. If clients are meant to use it, correct its target.",
+	}
 	PortShared     = Statement{note: satl.PortShared, cause: "{text}"}
 	PortOfProcess  = Statement{note: satl.PortShared, cause: "a process of the host has port {text} on node {names}, and answers there whenever no task serves", try: freeThePort}
 	AddressMissing = Statement{
