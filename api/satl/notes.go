@@ -27,6 +27,7 @@ const (
 	Redirect        NoteKind = "redirect"         // its probe passes on one
 	OOMKill         NoteKind = "oom-kill"         // a task runs on after the kernel has killed one of its processes for memory
 	PortUnused      NoteKind = "port-unused"      // nothing listens where one of several published ports leads
+	BehindProxy     NoteKind = "behind-proxy"     // likewise, but its clients seem to come through another service
 	PortShared      NoteKind = "port-shared"      // a process of a host, or another jail, has a published port too
 	AddressMissing  NoteKind = "address-missing"  // no node has an address on which it publishes a port
 	RunsApart       NoteKind = "runs-apart"       // it is in the host's network, but not on the node of the project's other services there

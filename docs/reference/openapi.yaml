@@ -2705,6 +2705,7 @@ components:
         - `redirect`: its probe passes on one
         - `oom-kill`: a task runs on after the kernel has killed one of its processes for memory
         - `port-unused`: nothing listens where one of several published ports leads
+        - `behind-proxy`: likewise, but its clients seem to come through another service
         - `port-shared`: a process of a host, or another jail, has a published port too
         - `address-missing`: no node has an address on which it publishes a port
         - `runs-apart`: it is in the host's network, but not on the node of the project's other services there
@@ -2716,7 +2717,7 @@ components:
         - `health-label`: a task does not answer the health label of its image, which may be no fault
         - `no-access`: no task passes its probe, although the application answers, so nothing can be repaired through it
         - `node-avoided`: its application is unhealthy on a node, and its traffic follows that
-      enum: [no-probe, label, keys, required-missing, redirect, oom-kill, port-unused, port-shared, address-missing, runs-apart, clients-pinned, crashes, other-cause, awaits-members, limits-ignored, health-label, no-access, node-avoided]
+      enum: [no-probe, label, keys, required-missing, redirect, oom-kill, port-unused, behind-proxy, port-shared, address-missing, runs-apart, clients-pinned, crashes, other-cause, awaits-members, limits-ignored, health-label, no-access, node-avoided]
     Notifications:
       type: object
       description: Notifications is the response of GET /satl/v1/notifications.

@@ -40,15 +40,20 @@ func TestUnusedPortBehindAProxyIsANote(t *testing.T) {
 			merge(p.file, p.parse(`services: {proxy: {image: "app:1", stop_grace_period: 1s, depends_on: [web], restart: always,
 				command: [sh, -c, "while sleep 0.2; do echo $$(/app -probe http://web/); done"]}}`))
 			p.set(webDefaults, probe, `{ports: ["PORT:2222"], restart: always}`)
-			p.up()
+			const note = "other services reach the task on 80"
+			if out := p.up(); !strings.Contains(out, note) {
+				t.Errorf("the first deploy has no note:\n%s", out)
+			}
 			p.await("the port is a note", func(d satl.Diagnosis) bool {
-				unused := func(n satl.Note) bool { return n.Kind == satl.PortUnused }
+				unused := func(n satl.Note) bool { return n.Kind == satl.BehindProxy }
 				return d.State == satl.Healthy && slices.ContainsFunc(d.Notes, unused) && !strings.Contains(adviceIn(d), "ports:")
 			})
 			before, _ := p.compose("logs", "proxy")
 
 			p.set(`{image: "app:2"}`)
-			p.up()
+			if out := p.up(); strings.Contains(out, note) {
+				t.Errorf("the note is repeated:\n%s", out)
+			}
 			after, _ := p.compose("logs", "proxy")
 			for line := range strings.Lines(strings.TrimPrefix(after, before)) {
 				if !strings.Contains(line, "200 OK") {

@@ -9,14 +9,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/api/satl"
-	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/output"
 	"satld/internal/model/hostdrops"
-	"satld/internal/model/progress"
 )
 
 // errFirewall ends a deploy that has succeeded, but whose clients cannot reach it. Nothing is rolled back.
@@ -28,26 +25,6 @@ func (w *deployWatch) unrouted(ctx context.Context) ([]satl.Obstacle, error) {
 		return nil, nil
 	}
 	return w.routing.Await(ctx, w.ids(func(s *watched) bool { return s.Result.Succeeded() }), w.deadline)
-}
-
-// firewalled returns the problems of the serving services that a firewall cuts off, by their names.
-func (w *deployWatch) firewalled(ctx context.Context) map[string]*satl.Problem {
-	ids := w.ids(func(s *watched) bool { return s.Result == satl.ResultServing })
-	if len(ids) == 0 || w.outage != nil {
-		return nil
-	}
-	status, err := apiclient.FetchStatus(ctx, w.Docker, apiclient.StatusTimeout, ids)
-	undone := errdefs.IsNotFound(err) // a rollback has removed one of them
-	if err != nil && !undone {
-		output.PrintLine(w.Docker.Err(), "WARNING: cannot check whether a firewall drops the traffic of the services: %s", err.Error())
-	}
-	problems := map[string]*satl.Problem{}
-	for _, d := range status.Services {
-		if progress.Firewalled(d) {
-			problems[d.Name] = d.Problem
-		}
-	}
-	return problems
 }
 
 // firewallError returns errFirewall with each advice once, or nil without problems.

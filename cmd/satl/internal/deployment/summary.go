@@ -7,13 +7,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
+	"github.com/containerd/errdefs"
+
 	"satld/api/satl"
+	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/converge"
+	"satld/cmd/satl/internal/output"
 	"satld/cmd/satl/internal/statuspage"
 	"satld/internal/host/display"
+	"satld/internal/model/progress"
 	"satld/internal/model/rolloutstate"
 )
 
@@ -32,18 +38,20 @@ func (w *deployWatch) summarize(ctx context.Context) error {
 	obstacles, err := w.unrouted(ctx)
 	w.outage = cmp.Or(w.outage, err)
 	var bad []string
-	late, firewalled := false, w.firewalled(ctx)
+	late, serving, firewalled := false, w.diagnoses(ctx), map[string]*satl.Problem{}
 	for _, s := range w.services {
 		if o := converge.Concerning(obstacles, s.Name); o != nil {
 			add(s.Name, "blocked", display.Bad, o.Cause)
 			continue
 		}
-		if p := firewalled[s.Name]; p != nil {
-			add(s.Name, "blocked", display.Bad, p.Cause)
+		if d := serving[s.Name]; progress.Firewalled(d) {
+			firewalled[s.Name] = d.Problem
+			add(s.Name, "blocked", display.Bad, d.Problem.Cause)
 			continue
 		}
 		if s.Result != satl.ResultFailed && s.Result != satl.ResultTimedOut {
 			add(s.Name, string(s.Result), converge.ToneOf(s.Result), w.details(ctx, s))
+			summary.AddNotes(s.newGuesses(serving[s.Name]))
 			continue
 		}
 		bad, late = append(bad, s.Name), late || s.Result == satl.ResultTimedOut
@@ -113,4 +121,30 @@ func (w *deployWatch) details(ctx context.Context, s *watched) string {
 		text += ", unchanged"
 	}
 	return text
+}
+
+// diagnoses returns those of the services that serve, by their names.
+func (w *deployWatch) diagnoses(ctx context.Context) map[string]satl.Diagnosis {
+	ids := w.ids(func(s *watched) bool { return s.Result == satl.ResultServing })
+	if len(ids) == 0 || w.outage != nil {
+		return nil
+	}
+	status, err := apiclient.FetchStatus(ctx, w.Docker, apiclient.StatusTimeout, ids)
+	undone := errdefs.IsNotFound(err) // a rollback has removed one of them
+	if err != nil && !undone {
+		output.PrintLine(w.Docker.Err(), "WARNING: cannot check whether a firewall drops the traffic of the services: %s", err.Error())
+	}
+	all := map[string]satl.Diagnosis{}
+	for _, d := range status.Services {
+		all[d.Name] = d
+	}
+	return all
+}
+
+// newGuesses returns the note that excuses a closed port, if this deploy has published the service's ports.
+func (s *watched) newGuesses(d satl.Diagnosis) []satl.Note {
+	if before := s.planned.Before; before != nil && reflect.DeepEqual(before.Spec.EndpointSpec, s.current.Spec.EndpointSpec) {
+		return nil
+	}
+	return slices.DeleteFunc(d.Notes, func(n satl.Note) bool { return n.Kind != satl.BehindProxy })
 }

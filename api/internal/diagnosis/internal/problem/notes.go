@@ -49,7 +49,7 @@ var (
 var (
 	PortUnused            = Statement{note: satl.PortUnused, cause: "{closed port}", try: "Unless the application opens it on demand, remove the port."}
 	PortUnusedBehindProxy = Statement{
-		note: satl.PortUnused, cause: "{closed port}; other services reach the task on {ports}",
+		note: satl.BehindProxy, cause: "{closed port}; other services reach the task on {ports}",
 		try: "If that port is for a feature that is off, remove it. If clients are meant to use it, correct its target.",
 	}
 	PortShared     = Statement{note: satl.PortShared, cause: "{text}"}
