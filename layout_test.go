@@ -222,6 +222,31 @@ func TestPackagesStaySmall(t *testing.T) {
 	}
 }
 
+// explaining lists the packages that explain failures.
+var explaining = []string{
+	"api/internal/diagnosis", "api/internal/diagnosis/internal/problem", "api/internal/incident", "api/internal/deploywatch", "cmd/satl/internal/buildhelp",
+	"cmd/satl/internal/fileline", "internal/model/deploys", "internal/model/progress", "internal/model/reason", "internal/model/refusal",
+	"internal/model/remedy", "internal/model/revision", "internal/model/stacks",
+}
+
+// A new rule is a function in a list, and not one more method.
+func TestExplainingTypesStaySmall(t *testing.T) {
+	const most = 40
+	methods := map[string]int{}
+	product(t, func(_, pkg string, file *ast.File, _ *token.FileSet) {
+		for _, d := range file.Decls {
+			if f, is := d.(*ast.FuncDecl); is && f.Recv != nil && slices.Contains(explaining, pkg) {
+				methods[pkg+"."+strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*")]++
+			}
+		}
+	})
+	for name, n := range methods {
+		if n > most {
+			t.Errorf("%s has %d methods, more than %d", name, n, most)
+		}
+	}
+}
+
 // Code branches on typed errors. Where only a text is available, internal/model/reason searches it.
 func TestNoSearchInErrors(t *testing.T) {
 	search := regexp.MustCompile(`^strings\.(Contains|HasPrefix|HasSuffix|Index|EqualFold)\w*$|\.MatchString$`)
