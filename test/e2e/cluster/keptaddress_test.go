@@ -79,7 +79,7 @@ func TestDeployEndsWithoutTheNodeOfItsAddress(t *testing.T) {
 	s.Cut(1, true)
 	harness.WriteFile(t, file, fmt.Sprintf(fixedProject, 2))
 	manager.ExpectSatl(1, "shop_dns  failed", compose+"up")
-	manager.ExpectSatl(0, "2,failed\n1,completed", "service versions --format {{.Number}},{{.Outcome}} shop_dns")
+	manager.ExpectSatl(0, "current   failed", "service versions shop_dns")
 	s.Cut(1, false)
 	harness.Eventually(t, 2*time.Minute, "the release completes when the node is back", func() bool {
 		out, _ := manager.Satl("status", "shop")
