@@ -78,7 +78,7 @@ func noteDropped(d, old *deploys.Deploy) error {
 }
 
 // spareMigrations keeps a deploy from replacing a dependency under a migration that is running.
-func (s *Stack) spareMigrations(d *deploys.Deploy, graph depends.Graph) {
+func (s planner) spareMigrations(d *deploys.Deploy, graph depends.Graph) {
 	for name, svc := range s.live {
 		if traits.LifetimeOf(&svc.Spec) != traits.Migration || stops(d.Item(name), svc) {
 			continue
@@ -94,7 +94,7 @@ func (s *Stack) spareMigrations(d *deploys.Deploy, graph depends.Graph) {
 }
 
 // replacesServer reports whether an item, which may be nil, changes a service that works. A migration may be waiting for the repair of any other.
-func (s *Stack) replacesServer(it *deploys.Item) bool {
+func (s planner) replacesServer(it *deploys.Item) bool {
 	if it == nil || !it.Changes || it.Known.ID == "" {
 		return false
 	}

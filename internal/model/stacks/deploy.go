@@ -17,15 +17,19 @@ import (
 	"satld/internal/store/limits"
 )
 
+// planner fits a new deploy to a stack.
+type planner struct{ *Stack }
+
 // Plan compares a new deploy with the stack, and puts it in order. It returns the running deploys that this ends.
 func (s *Stack) Plan(d *deploys.Deploy) (superseded []*deploys.Deploy, _ error) {
 	d.State, d.Created, d.Base = satl.DeployRunning, s.now, cmp.Or(s.Current(), &Release{}).Number
-	s.passReplicas(d)
+	plan := planner{s}
+	plan.passReplicas(d)
 	labels := s.labels()
 	for _, it := range d.Items {
 		it.Known, it.Changes = s.Mark(it.Name), !s.has(it)
 		if d.Atomic {
-			it.Before = s.before(it)
+			it.Before = plan.before(it)
 		}
 		if !it.Remove {
 			labels[it.Name] = it.Spec.Annotations.Labels
@@ -53,9 +57,9 @@ func (s *Stack) Plan(d *deploys.Deploy) (superseded []*deploys.Deploy, _ error) 
 	}
 	graph := depends.NewGraph(s.Name, labels)
 	if d.Kind != deploys.Rollback {
-		s.spareMigrations(d, graph)
+		plan.spareMigrations(d, graph)
 	}
-	return superseded, d.Order(graph, s.enforced, s.takes)
+	return superseded, d.Order(graph, plan.enforced, plan.takes)
 }
 
 // labels returns those of each service, by its name.
@@ -86,7 +90,7 @@ func (s *Stack) Mark(name string) deploys.Mark {
 }
 
 // before returns what undoing an item returns to: the last revision that worked.
-func (s *Stack) before(it *deploys.Item) deploys.Before {
+func (s planner) before(it *deploys.Item) deploys.Before {
 	svc, exists := s.live[it.Name]
 	if !exists {
 		return deploys.Before{Absent: !it.Remove}
@@ -98,7 +102,7 @@ func (s *Stack) before(it *deploys.Item) deploys.Before {
 }
 
 // enforced reports whether the start order of the orchestrator is enough for a service that needs another one to be healthy.
-func (s *Stack) enforced(it, dependency *deploys.Item) bool {
+func (s planner) enforced(it, dependency *deploys.Item) bool {
 	other, exists := s.live[dependency.Name]
 	switch {
 	case hasJobMode(dependency.Spec.ServiceSpec): // updates wait for it too
@@ -113,7 +117,7 @@ func (s *Stack) enforced(it, dependency *deploys.Item) bool {
 }
 
 // takes reports whether an item gets a port or data that another one gives up.
-func (s *Stack) takes(it, other *deploys.Item) bool {
+func (s planner) takes(it, other *deploys.Item) bool {
 	from, exists := s.live[other.Name]
 	if !exists || it.Remove || other.Last || !other.Changes {
 		return false
@@ -169,7 +173,7 @@ func (s *Stack) Note(d *deploys.Deploy, due []*deploys.Item) {
 	}
 	if d.Kind == deploys.Restart {
 		s.readServices()
-		s.catchUp()
+		ledger{s}.catchUp()
 	} else {
 		step, _ := StepOf(d, due)
 		d.Release = cmp.Or(s.Follow(step, written).Release, d.Release)

@@ -15,7 +15,7 @@ type File struct {
 }
 
 // noteFile records which file has written services. path is "" if the client has named none.
-func (s *Stack) noteFile(path string, written []string) {
+func (s ledger) noteFile(path string, written []string) {
 	for i, f := range s.Files {
 		s.Files[i].Services = slices.DeleteFunc(f.Services, func(name string) bool { return slices.Contains(written, name) })
 	}

@@ -46,6 +46,9 @@ type Result struct {
 	IDs     map[string]string // of the stack's services, by name
 }
 
+// ledger keeps the releases of a stack up with its services.
+type ledger struct{ *Stack }
+
 // Admit returns an error if another deploy has come before a step.
 func (s *Stack) Admit(step Step) error {
 	overtaken := step.After != "" && step.After != s.Writer
@@ -58,6 +61,7 @@ func (s *Stack) Admit(step Step) error {
 
 // Follow updates the releases after the transaction has written a step, which has specs for the named services.
 func (s *Stack) Follow(step Step, written []string) Result {
+	releases := ledger{s}
 	s.readServices()
 	s.Writer = step.Deploy
 	result := Result{IDs: map[string]string{}}
@@ -67,15 +71,15 @@ func (s *Stack) Follow(step Step, written []string) Result {
 	if step.RollsBack() {
 		written = slices.Collect(maps.Keys(s.live))
 	} else {
-		s.noteFile(step.File, written)
+		releases.noteFile(step.File, written)
 	}
-	changed := s.changed(s.staying(written, step.Returns))
-	r := s.releaseFor(step, len(written) > 0, len(changed) > 0)
+	changed := releases.changed(releases.staying(written, step.Returns))
+	r := releases.releaseFor(step, len(written) > 0, len(changed) > 0)
 	if r == nil {
 		return result
 	}
 	r.Deploy, result.Release = step.Deploy, r.Number
-	s.take(changed, s.now)
+	releases.take(changed, s.now)
 	if len(written) > 0 {
 		// A service that an earlier deploy never came to create may have left the file since.
 		missed := slices.DeleteFunc(r.Pending, func(name string) bool { return slices.Contains(written, name) || result.IDs[name] == "" })
@@ -95,7 +99,7 @@ func (s *Stack) Follow(step Step, written []string) Result {
 }
 
 // staying returns those of some services that a rollback to a release does not remove later. With 0, it returns all.
-func (s *Stack) staying(names []string, release uint64) []string {
+func (s ledger) staying(names []string, release uint64) []string {
 	target := s.Numbered(release)
 	if target == nil {
 		return names
@@ -104,7 +108,7 @@ func (s *Stack) staying(names []string, release uint64) []string {
 }
 
 // releaseFor returns the release that a step belongs to, or nil if it needs none.
-func (s *Stack) releaseFor(step Step, writes, changes bool) *Release {
+func (s ledger) releaseFor(step Step, writes, changes bool) *Release {
 	current := s.Current()
 	if current != nil {
 		repeatsRollback := step.Returns != 0 && step.Returns == current.Returns
@@ -126,7 +130,7 @@ func (s *Stack) releaseFor(step Step, writes, changes bool) *Release {
 }
 
 // catchUp accounts for the services that were written outside of a Step.
-func (s *Stack) catchUp() {
+func (s ledger) catchUp() {
 	s.refresh()
 	s.judge()
 	changed := s.changed(nil)
@@ -149,7 +153,7 @@ func (s *Stack) catchUp() {
 }
 
 // continues reports whether changes seem to come from the command that has begun the current release.
-func (s *Stack) continues(changed []string, at time.Time) bool {
+func (s ledger) continues(changed []string, at time.Time) bool {
 	r := s.Current()
 	if r == nil || len(r.Services) == 0 {
 		return false
@@ -194,7 +198,7 @@ func (s *Stack) reverted(name string) bool {
 
 // changed returns the services that were added, removed or updated since the current release. One that has
 // reverted is a failure of that release and no change, unless a deploy has just written it so.
-func (s *Stack) changed(written []string) (names []string) {
+func (s ledger) changed(written []string) (names []string) {
 	for name := range s.live {
 		fellBack := s.reverted(name) && !slices.Contains(written, name)
 		if !s.matches(name) && !fellBack {
@@ -213,7 +217,7 @@ func (s *Stack) changed(written []string) (names []string) {
 
 // begin appends a release with the services of the current one. If that is half released, the new one
 // inherits its failures: an update of some other service must not make the mixture a completed release.
-func (s *Stack) begin(at time.Time) *Release {
+func (s ledger) begin(at time.Time) *Release {
 	r := &Release{Number: 1, Created: at, Services: map[string]Member{}}
 	ahead, _ := s.Halves()
 	if previous := s.Current(); previous != nil {
@@ -235,7 +239,7 @@ func (s *Stack) begin(at time.Time) *Release {
 }
 
 // take puts the present state of services into the current release.
-func (s *Stack) take(names []string, at time.Time) {
+func (s ledger) take(names []string, at time.Time) {
 	r := s.Current()
 	r.Written, r.Outcome, r.Reason = at, revision.RollingOut, ""
 	r.Pending = slices.DeleteFunc(r.Pending, func(name string) bool { return slices.Contains(names, name) })
@@ -252,7 +256,7 @@ func (s *Stack) take(names []string, at time.Time) {
 }
 
 // forgetFailures accepts the services that have reverted in earlier releases as they are now.
-func (s *Stack) forgetFailures() {
+func (s ledger) forgetFailures() {
 	r := s.Current()
 	for name, m := range r.Services {
 		if !m.Changed && s.reverted(name) {
@@ -263,7 +267,7 @@ func (s *Stack) forgetFailures() {
 
 // refresh moves the current release on to the revisions of retries and forced restarts, and notes which services have recovered
 // or have run to their end.
-func (s *Stack) refresh() {
+func (s ledger) refresh() {
 	for name, svc := range s.live {
 		if !s.matches(name) {
 			continue

@@ -40,7 +40,7 @@ func repositoryOf(spec *api.ServiceSpec) string {
 func StartsAfresh(created *api.ServiceSpec) bool { return created.Task.ForceUpdate > 0 }
 
 // passReplicas gives the services that a deploy creates, or that get their first ID from it, the IDs that their data has.
-func (s *Stack) passReplicas(d *deploys.Deploy) {
+func (s planner) passReplicas(d *deploys.Deploy) {
 	var removed []*api.ServiceSpec
 	for _, it := range d.Items {
 		if svc, exists := s.live[it.Name]; exists && it.Remove && !it.Last && idOf(&svc.Spec) != "" {
@@ -70,7 +70,7 @@ func (s *Stack) passReplicas(d *deploys.Deploy) {
 
 // returnReplica adapts an earlier spec of a service to the ID that the service has had since. It returns a note
 // for the user if that is another one, or "".
-func (s *Stack) returnReplica(spec *api.ServiceSpec) (note string) {
+func (s undoer) returnReplica(spec *api.ServiceSpec) (note string) {
 	name := spec.Annotations.Name
 	last := s.lastSpec(name)
 	if last == nil || !revision.Renewed(spec, last) {
@@ -86,7 +86,7 @@ func (s *Stack) returnReplica(spec *api.ServiceSpec) (note string) {
 }
 
 // lastSpec returns the spec that a service has, or had before its removal, or nil.
-func (s *Stack) lastSpec(name string) *api.ServiceSpec {
+func (s undoer) lastSpec(name string) *api.ServiceSpec {
 	if svc, exists := s.live[name]; exists {
 		return &svc.Spec
 	}

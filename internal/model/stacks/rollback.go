@@ -33,7 +33,7 @@ type Rollback struct {
 
 // PlanRollback plans the return to a release, or for 0 to the Target. The stack must exist.
 func (s *Stack) PlanRollback(number uint64) (Rollback, error) {
-	target, err := s.chooseTarget(number)
+	target, err := undoer{s}.chooseTarget(number)
 	if err != nil {
 		return Rollback{}, err
 	}
@@ -47,7 +47,7 @@ func (s *Stack) PlanRollback(number uint64) (Rollback, error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.live)) {
 		if _, ok := target.Services[name]; !ok {
-			s.planRemoval(&p, name)
+			undoer{s}.planRemoval(&p, name)
 		}
 	}
 	return p, nil
@@ -56,7 +56,7 @@ func (s *Stack) PlanRollback(number uint64) (Rollback, error) {
 // planReturn decides about a service that should have an earlier spec.
 func (s *Stack) planReturn(p *Rollback, spec *api.ServiceSpec, oneOff bool) {
 	spec = spec.Copy()
-	if note := s.returnReplica(spec); note != "" {
+	if note := (undoer{s}).returnReplica(spec); note != "" {
 		p.Notes = append(p.Notes, note)
 	}
 	name := spec.Annotations.Name
@@ -87,7 +87,7 @@ func (s *Stack) PlanUndo(d *deploys.Deploy) (p Rollback, _ error) {
 		result[name] = &svc.Spec
 	}
 	var added []string
-	jobs := s.jobsOfReturning(d)
+	jobs := undoer{s}.jobsOfReturning(d)
 	for _, name := range slices.Sorted(maps.Keys(jobs)) {
 		result[name] = jobs[name]
 		s.planReturn(&p, jobs[name], true)
@@ -108,7 +108,7 @@ func (s *Stack) PlanUndo(d *deploys.Deploy) (p Rollback, _ error) {
 		p.To = cmp.Or(r.Returns, r.Number)
 	}
 	for _, name := range added {
-		s.planRemoval(&p, name)
+		undoer{s}.planRemoval(&p, name)
 	}
 	return p, nil
 }
@@ -118,9 +118,12 @@ func (s *Stack) consistsOf(r *Release, specs map[string]*api.ServiceSpec) bool {
 	return len(r.Services) == len(specs) && !slices.ContainsFunc(r.Names(), differs)
 }
 
+// undoer works out what a rollback of a stack restores.
+type undoer struct{ *Stack }
+
 // jobsOfReturning returns the jobs that the undone services wait for, as they were released with them. A service returns
 // to its last revision that worked, which can be older than its job's. Its file would then run an old migration again.
-func (s *Stack) jobsOfReturning(d *deploys.Deploy) map[string]*api.ServiceSpec {
+func (s undoer) jobsOfReturning(d *deploys.Deploy) map[string]*api.ServiceSpec {
 	returning := slices.DeleteFunc(slices.Clone(d.Items), func(it *deploys.Item) bool { return !it.Applied() || it.Before.Absent })
 	labels := s.labels()
 	for _, it := range returning {
@@ -144,7 +147,7 @@ func (s *Stack) jobsOfReturning(d *deploys.Deploy) map[string]*api.ServiceSpec {
 }
 
 // onlyFailed reports whether a job has failed in a release, and had not completed with that spec in an earlier one.
-func (s *Stack) onlyFailed(release *Release, job string) bool {
+func (s undoer) onlyFailed(release *Release, job string) bool {
 	if s.revisionOf(release, job).Outcome != revision.Failed {
 		return false
 	}
@@ -156,7 +159,7 @@ func (s *Stack) onlyFailed(release *Release, job string) bool {
 }
 
 // awaitedBy returns the services that an item waits for, now or once it is undone. It leaves out those that others have deployed since.
-func (s *Stack) awaitedBy(d *deploys.Deploy, it *deploys.Item, undone depends.Graph) (names []string) {
+func (s undoer) awaitedBy(d *deploys.Deploy, it *deploys.Item, undone depends.Graph) (names []string) {
 	for _, w := range it.Waits {
 		names = append(names, w.Name)
 	}
@@ -175,7 +178,7 @@ func (s *Stack) awaitedBy(d *deploys.Deploy, it *deploys.Item, undone depends.Gr
 }
 
 // releaseOf returns the last release up to a number that has given a service a spec, or nil.
-func (s *Stack) releaseOf(name string, spec *api.ServiceSpec, upTo uint64) *Release {
+func (s undoer) releaseOf(name string, spec *api.ServiceSpec, upTo uint64) *Release {
 	return s.last(func(r *Release) bool {
 		reached := r.Number <= upTo && !slices.Contains(r.Pending, name)
 		return reached && equivalent(s.Spec(r, name), spec)
@@ -183,7 +186,7 @@ func (s *Stack) releaseOf(name string, spec *api.ServiceSpec, upTo uint64) *Rele
 }
 
 // undoTargets returns the releases from which jobsOfReturning would take the jobs.
-func (s *Stack) undoTargets() (all []*Release) {
+func (s undoer) undoTargets() (all []*Release) {
 	for name, svc := range s.live {
 		if stable := svc.history.Stable(); stable != nil && !hasJobMode(stable.Spec) {
 			all = append(all, s.releaseOf(name, stable.Spec, math.MaxUint64))
@@ -202,7 +205,7 @@ func (p Rollback) Deploy(stack string, keepAdded bool) *deploys.Deploy {
 	return d
 }
 
-func (s *Stack) chooseTarget(number uint64) (*Release, error) {
+func (s undoer) chooseTarget(number uint64) (*Release, error) {
 	if number == 0 {
 		if target := s.Target(); target != nil {
 			return target, nil
@@ -220,7 +223,7 @@ func (s *Stack) chooseTarget(number uint64) (*Release, error) {
 }
 
 // planRemoval decides about a service that the release lacks.
-func (s *Stack) planRemoval(p *Rollback, name string) {
+func (s undoer) planRemoval(p *Rollback, name string) {
 	svc := s.live[name]
 	ends := traits.LifetimeOf(&svc.Spec).IsJob() || s.Current().Services[name].OneOff
 	runs := slices.ContainsFunc(storepeek.TasksOf(s.tx, svc.ID), running)

@@ -95,7 +95,7 @@ func read(tx store.ReadTx, revisions Revisions, name string, services []*api.Ser
 			s.Writer, s.Releases, s.Files = "", nil, nil
 		}
 	}
-	s.catchUp()
+	ledger{s}.catchUp()
 	return s
 }
 
@@ -128,7 +128,7 @@ func (s *Stack) Save(tx store.Tx) error {
 	pins := revision.Pins{}
 	var kept, undoTargets []*Release
 	if excess > 0 {
-		undoTargets = s.undoTargets()
+		undoTargets = undoer{s}.undoTargets()
 	}
 	for _, r := range s.Releases {
 		needed := r == target || r == s.Current()
