@@ -64,6 +64,7 @@ const (
 	AsSpecified    Rule = "as-specified"    // a task keeps the port, networks and files of its own version
 	Orderly        Rule = "orderly"         // a shutdown stops each task after its traffic and its clients
 	Notified       Rule = "notified"        // a lasting outage has one alarm and one recovery
+	Blamed         Rule = "blamed"          // the cause of an incident is that of a task which failed during it
 	Tried          Rule = "tried"           // satl health try answers in time and truly, and counts for nothing
 	OneOff         Rule = "one-off"         // satl service run starts its command once, beside the data, and leaves nothing behind
 	HasRoom        Rule = "has-room"        // a new task avoids a full disk

@@ -59,6 +59,7 @@ type process struct {
 	learnedBy   map[*machine]time.Time // when it first was in their pools, since their boots or reconnections
 	knownTo     map[*machine]time.Time // when it was last in their pools
 	ordered     time.Time              // when a leader told it to stop
+	endKnown    time.Time              // when a leader learned that it has ended
 	missedOrder bool                   // its node is down, and it has been told to stop
 	recalled    bool                   // that order was taken back
 	trusted     time.Time              // until when the leader may count it as serving

@@ -245,6 +245,7 @@ func (w *world) settleMessages() {
 		if r.read > 0 && r.read < len(r.messages) {
 			w.broken(sim.Notified, "no step expects %s %q", r.messages[r.read].Event, r.messages[r.read].Title)
 		}
+		w.checkCauses(recorded)
 		return misrecorded(recorded, status, r.messages)
 	})
 }

@@ -57,6 +57,7 @@ func (w *world) readSpecs() {
 				s.removing = s.removing || s.renamed(tx)
 				s.removed = s.removing && storepeek.Service(tx, s.id) == nil
 				s.readOrders(tx)
+				s.readEnds(tx)
 			}
 		})
 	}
