@@ -217,19 +217,18 @@ func TestAutomaticTable(t *testing.T) {
 
 func TestOff(t *testing.T) {
 	for _, c := range []struct {
-		labels  string
-		hc      *container.HealthConfig
-		warning bool
+		labels string
+		hc     *container.HealthConfig
 	}{
-		{"profile=off", nil, false},
-		{"profile=false", nil, false},
-		{"profile=off", &container.HealthConfig{Test: []string{"NONE"}}, false},
-		{"profile=off http=/x", nil, true},
-		{"profile=off file=/x first=9s", nil, true},
-		{"profile=off", &container.HealthConfig{Test: []string{"CMD", "x"}}, true},
+		{"profile=off", nil},
+		{"profile=false", nil},
+		{"profile=off", &container.HealthConfig{Test: []string{"NONE"}}},
+		{"profile=off http=/x", nil},
+		{"profile=off file=/x first=9s", nil},
+		{"profile=off", &container.HealthConfig{Test: []string{"CMD", "x"}}},
 	} {
 		s, ok, warnings, err := resolve(c.hc, labelsOf(c.labels))
-		if ok || err != nil || len(warnings) > 0 != c.warning || !reflect.DeepEqual(s, Settings{}) {
+		if ok || err != nil || len(warnings) > 0 || !reflect.DeepEqual(s, Settings{}) {
 			t.Errorf("%q: %+v, ok %v, warnings %q, error %v", c.labels, s, ok, warnings, err)
 		}
 	}

@@ -18,12 +18,13 @@ import (
 )
 
 // textOf returns the text that an expression yields, with "1" for each part that is not constant, and for each
-// verb of a format. ok is false unless it is a string, a sum of strings, or a call that builds a command.
+// verb of a format or placeholder of a row. ok is false unless it is a string, a sum of strings, or a call that builds a command.
 func textOf(e ast.Expr) (text string, ok bool) {
 	switch e := e.(type) {
 	case *ast.BasicLit:
 		if text, err := strconv.Unquote(e.Value); err == nil && e.Kind == token.STRING {
-			return regexp.MustCompile(`%(\[\d\])?[sdv]`).ReplaceAllString(text, "1"), true
+			text = strings.ReplaceAll(text, "{probe flag}", "--health-")
+			return regexp.MustCompile(`%(\[\d\])?[sdv]|\{[a-z ]+\}`).ReplaceAllString(text, "1"), true
 		}
 	case *ast.BinaryExpr:
 		left, ok1 := textOf(e.X)
@@ -32,17 +33,9 @@ func textOf(e ast.Expr) (text string, ok bool) {
 			return left + right, true
 		}
 	case *ast.CallExpr:
-		if name, _ := e.Fun.(*ast.Ident); name != nil && name.Name == "command" {
+		if f, _ := e.Fun.(*ast.SelectorExpr); f != nil && f.Sel.Name == "Command" {
 			for _, arg := range e.Args {
-				word, constant := textOf(arg)
-				if call, _ := arg.(*ast.CallExpr); call != nil {
-					if method, _ := call.Fun.(*ast.SelectorExpr); method != nil && method.Sel.Name == "flag" {
-						return "", false // TestAdviceWorks runs those with a computed flag
-					}
-				}
-				if name, _ := arg.(*ast.Ident); !constant && name != nil && name.Name == "flag" {
-					return "", false
-				}
+				word, _ := textOf(arg)
 				text += " " + word
 			}
 			return "`satl" + text + "`", true
@@ -53,13 +46,17 @@ func textOf(e ast.Expr) (text string, ok bool) {
 
 // Each command and flag that the source of the diagnosis names exists, and no command lacks an argument or has a placeholder.
 func TestCommandsInAdvice(t *testing.T) {
-	files, err := filepath.Glob("../../api/internal/diagnosis/*.go")
+	rules, err := filepath.Glob("../../api/internal/diagnosis/*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	table, err := filepath.Glob("../../api/internal/diagnosis/internal/problem/*.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	commands, flags := regexp.MustCompile("`satl ([^`]*)`"), regexp.MustCompile(`(?:^|[ (])--([a-z][a-z-]*[a-z])(?:$|[^a-z-])`)
 	root, checked := tree(t), 0
-	for _, name := range files {
+	for _, name := range append(rules, table...) {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}

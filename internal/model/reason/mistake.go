@@ -13,7 +13,7 @@ const (
 	UnknownKey        refusal.Kind = "unknown-key"
 	UndeclaredVolume  refusal.Kind = "undeclared-volume"  // its name
 	UndeclaredNetwork refusal.Kind = "undeclared-network" // its name
-	UndeclaredSecret  refusal.Kind = "undeclared-secret"  // its name
+	UndeclaredSecret  refusal.Kind = "undeclared-secret"  //nolint:gosec // the value is only its name
 	UndeclaredConfig  refusal.Kind = "undeclared-config"  // its name
 	UnknownDependency refusal.Kind = "unknown-dependency" // the service that another one refers to
 	UnknownService    refusal.Kind = "unknown-service"    // the service that the command names

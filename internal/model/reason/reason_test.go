@@ -37,6 +37,7 @@ func TestMessages(t *testing.T) {
 		"Error response from daemon: too many requests: web:1: toomanyrequests":      {RateLimited},
 		"withdrawn: its container was stopped":                                       {ContainerStopped, Withdrawn},
 		"the unnamed volume at /a has data, and would hide the image's new /a/b":     {HiddenFile},
+		"network lan: address 192.0.2.7: Address already in use, by this host":       {AddressTaken},
 		"pf drops connections to 8080/tcp":                                           {PortsBlocked},
 		"no such image; the digest differs: on this node, web:1 is image sha256:00":  {OtherDigest},
 		"no matching manifest for linux/amd64 in the manifest list entries of web:1": {NoMatchingManifest},

@@ -254,7 +254,7 @@ func (x *speaker) restoreCommands() []string {
 		volume, name, _ := strings.Cut(snapshot, "@")
 		commands = append(commands, remedy.Command("volume", "rollback", volume, name))
 	}
-	return append(commands, rollBack(service, x.Revision), remedy.Command("service", "scale", fmt.Sprint(service, "=", x.Count)))
+	return append(commands, rollBack(service, x.Revision), remedy.Command("service", "scale", service.String()+"="+strconv.Itoa(x.Count)))
 }
 
 // SpaceAdvice returns what to do about a disk that is short of space.
