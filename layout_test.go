@@ -9,6 +9,7 @@ import (
 	"go/types"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -186,6 +187,17 @@ func TestClientImportsNoDaemon(t *testing.T) {
 			}
 		}
 	})
+}
+
+// SwarmKit's package log makes gRPC write to stderr as soon as it is linked.
+func TestClientLacksTheLogOfSwarmKit(t *testing.T) {
+	deps, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "./cmd/satl").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if slices.Contains(strings.Fields(string(deps)), "github.com/moby/swarmkit/v2/log") {
+		t.Error("satl links SwarmKit's package log")
+	}
 }
 
 // The model and what it imports only compute.

@@ -9,7 +9,6 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
-	"satld/internal/model/restart"
 	"satld/internal/util/loop"
 )
 
@@ -122,7 +121,7 @@ func (s Sight) jobMayEnd() bool {
 		return false
 	}
 	p := s.Service.Spec.Task.Restart
-	limited := p != nil && p.MaxAttempts > 0 && restart.Duration(p.Window, 0) == 0
+	limited := p != nil && p.MaxAttempts > 0 && durationOf(p.Window) == 0
 	return s.Diagnosis.State != satl.Down || limited && slices.ContainsFunc(s.Tasks, failed)
 }
 

@@ -17,7 +17,6 @@ import (
 	"satld/api/satl"
 	"satld/internal/model/facts"
 	"satld/internal/model/policy"
-	"satld/internal/model/restart"
 	"satld/internal/model/rolloutstate"
 	"satld/internal/util/fault"
 )
@@ -283,7 +282,7 @@ func (s Sight) serves() bool {
 
 // monitor returns how long running tasks must serve if no rollout accepts them.
 func (s Sight) monitor(running []*api.Task) time.Duration {
-	monitor := cmp.Or(restart.Duration(cmp.Or(s.Service.Spec.Update, &api.UpdateConfig{}).Monitor, 0), defaultMonitor)
+	monitor := cmp.Or(durationOf(cmp.Or(s.Service.Spec.Update, &api.UpdateConfig{}).Monitor), defaultMonitor)
 	provesRelease := func(t *api.Task) bool { return s.Now.Sub(entered(t)) >= monitor }
 	// A worker that exits by design may never run for the derived time, and added replicas need not prove their release again.
 	if policy.Of(s.labels()).Derived.Has(policy.UpdateMonitor) && (s.hasExited() || slices.ContainsFunc(running, provesRelease)) {

@@ -72,6 +72,10 @@ func timeOf(ts *gogotypes.Timestamp) time.Time {
 	return time.Unix(ts.GetSeconds(), int64(ts.GetNanos()))
 }
 
+func durationOf(d *gogotypes.Duration) time.Duration {
+	return time.Duration(d.GetSeconds())*time.Second + time.Duration(d.GetNanos())
+}
+
 func failed(t *api.Task) bool {
 	return t.Status.State == api.TaskStateFailed || t.Status.State == api.TaskStateRejected
 }
