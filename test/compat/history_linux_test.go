@@ -87,7 +87,11 @@ func (n *node) releaseContent() (lines []string) {
 func (n *node) incidentContent() (lines []string) {
 	n.t.Helper()
 	for _, i := range n.incidents() {
-		lines = append(lines, fmt.Sprintf("%s %s %s %d %v", i.Start.UTC().Format(time.RFC3339), i.ID, i.Stack, i.Revision, i.Causes[:min(1, len(i.Causes))]))
+		var first string // with the fields that every release has
+		if len(i.Causes) > 0 {
+			first = fmt.Sprintf("{%s %s}", i.Causes[0].Problem, i.Causes[0].Text)
+		}
+		lines = append(lines, fmt.Sprintf("%s %s %s %d [%s]", i.Start.UTC().Format(time.RFC3339), i.ID, i.Stack, i.Revision, first))
 	}
 	return lines
 }
