@@ -126,7 +126,7 @@ func TestMonthInChromium(t *testing.T) {
 	b.tap(`.windows a[href$="7d"]`)
 	b.await("so does another period", `text.includes("7 days ago") && `+filtered)
 	b.tap(`.service[href*="name=app07"]`)
-	b.await("the service's page is shown", `document.querySelector("#availability")`)
+	b.await("the service's page and its script are loaded", `document.querySelector("#availability") && document.readyState == "complete"`)
 	b.tap(`nav[aria-label="Breadcrumb"] a`)
 	b.await("so does the link to all services", `document.querySelector("#services") && `+filtered)
 }
