@@ -61,7 +61,8 @@ func TestAPICases(t *testing.T) {
 // at once.
 func versions(t *testing.T, d *harness.Daemon) {
 	d.Create("flap", nil, harness.Replicas(2), harness.Restarts(0), harness.Command("sleep", "0.4"), func(s *swarm.ServiceSpec) {
-		s.UpdateConfig = &swarm.UpdateConfig{Parallelism: 1, Monitor: time.Millisecond}
+		// A rollback would change the spec, and so the version.
+		s.UpdateConfig = &swarm.UpdateConfig{Parallelism: 1, Monitor: time.Millisecond, FailureAction: swarm.UpdateFailureActionContinue}
 	})
 	d.AwaitTask(20*time.Second, "flap", "running", func(x harness.Task) bool { return x.Status.State == "running" })
 	start, updates := time.Now(), 0
