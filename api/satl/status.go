@@ -199,7 +199,7 @@ const (
 type Reason string
 
 // NodeSilent is the reason of a problem whose node does not answer now. The kind NodeLost also has those that it has left behind.
-const NodeSilent Reason = "node-silent"
+const NodeSilent = "node-silent"
 
 // Facts tell problems with one Reason apart. Each reason has only a few of them, and none has the output of a task.
 type Facts struct {

@@ -3078,7 +3078,6 @@ components:
     Reason:
       type: string
       description: Reason names the cause of a Problem more exactly than its Kind does, such as "memory-limit". Later releases add more.
-      enum: [node-silent]
     Recovery:
       type: string
       description: |-
