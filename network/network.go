@@ -42,6 +42,9 @@ import (
 // node.
 const DefaultID = "satldefaultnetwork0000000"
 
+// HostID is the ID of the host network.
+const HostID = "satlhostnetwork0000000000"
+
 // NoneID is the ID of the network "none", whose containers have no interface but lo.
 const NoneID = "satlnonenetwork0000000000"
 

@@ -26,12 +26,8 @@ import (
 	"satld/traffic"
 )
 
-// HostID is the ID of the host network. Like those of the other predefined networks,
-// network.DefaultID and network.NoneID, it is the same on every node. The store gets an object
-// for one when a service first refers to it (EnsureStored).
-const HostID = "satlhostnetwork0000000000"
-
-// PredefinedLabel marks predefined networks in the store, as in Docker's.
+// PredefinedLabel marks predefined networks in the store, as in Docker's. The store gets an object for one when a service
+// first refers to it (EnsureStored).
 const PredefinedLabel = "com.docker.swarm.predefined"
 
 // Docker's scopes of networks.
@@ -48,7 +44,7 @@ type Network struct {
 }
 
 // IsHost reports whether this is the host's network.
-func (n *Network) IsHost() bool { return n.ID == HostID }
+func (n *Network) IsHost() bool { return n.ID == network.HostID }
 
 // IsNone reports whether this is the network without interfaces.
 func (n *Network) IsNone() bool { return n.ID == network.NoneID }
@@ -71,7 +67,7 @@ type Catalog struct {
 
 // All returns all networks: first the predefined ones, then those in the store, or on a worker those that it has joined.
 func (c *Catalog) All() []*Network {
-	infos := []*Network{c.defaultNetwork(), c.builtin(HostID, "host", "host"), c.builtin(network.NoneID, "none", "null")}
+	infos := []*Network{c.defaultNetwork(), c.builtin(network.HostID, "host", "host"), c.builtin(network.NoneID, "none", "null")}
 	all := objects.Networks(c.cluster)
 	if !c.cluster.Manager() {
 		all = c.joined()
@@ -244,8 +240,8 @@ func (j Joiner) Join(ctx context.Context, name string) (Joinable, error) {
 		return Joinable{Network: network.Network{ID: network.DefaultID, Name: j.OwnName}}, nil
 	case dockernet.NetworkNone, network.NoneID:
 		return Joinable{Network: network.Network{ID: network.NoneID, Name: dockernet.NetworkNone}}, nil
-	case dockernet.NetworkHost, HostID:
-		return Joinable{Network: network.Network{ID: HostID, Name: dockernet.NetworkHost}, Host: true}, nil
+	case dockernet.NetworkHost, network.HostID:
+		return Joinable{Network: network.Network{ID: network.HostID, Name: dockernet.NetworkHost}, Host: true}, nil
 	}
 	if err := j.Gate.Loaded(ctx); err != nil {
 		return Joinable{}, err

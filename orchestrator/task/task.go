@@ -42,6 +42,15 @@ func Since(t *api.Task) time.Time {
 	return own
 }
 
+// Entered returns when a task reached its status. Unlike Since, it stays when a new leader hears that much later.
+func Entered(t *api.Task) time.Time {
+	at := Since(t)
+	if own := swarmspec.Time(t.Status.Timestamp); own.After(CreatedAt(t)) && own.Before(at) {
+		return own
+	}
+	return at
+}
+
 // CreatedAt returns when a task was created.
 func CreatedAt(t *api.Task) time.Time { return swarmspec.Time(t.Meta.CreatedAt) }
 

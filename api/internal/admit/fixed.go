@@ -18,7 +18,6 @@ import (
 
 	"satld/api/satl"
 	"satld/cluster/allocator"
-	"satld/cluster/networkops"
 	"satld/cluster/objects"
 	"satld/healthcheck"
 	"satld/internal/model/fixedaddr"
@@ -185,7 +184,7 @@ func checkOneTask(spec *swarm.ServiceSpec, wanted fixedaddr.Addresses) error {
 func checkInSubnet(at attachment, wanted fixedaddr.Addresses) error {
 	n := at.settings
 	switch {
-	case n.ID == network.DefaultID, n.ID == networkops.HostID:
+	case n.ID == network.DefaultID, n.ID == network.HostID:
 		return fault.Invalid("network %s gives no fixed addresses: %s", n.Name, forAnAddress)
 	case wanted.IPv4.IsValid() && !n.Subnet.IsValid():
 		return fault.Invalid("address %s needs a network with a subnet that you chose: create network %s with one. A project's network gets it from `satl compose down` and `up`", wanted.IPv4, n.Name)

@@ -9,11 +9,11 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/cluster/networkops"
 	"satld/executor"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/taskopts"
 	"satld/jail/seccomp"
+	"satld/network"
 )
 
 // hostAccessWarnings warns if keys of a Compose file give a service access to its host that it has not had. Releases
@@ -38,7 +38,7 @@ func hostAccess(spec *api.ServiceSpec) (keys []string) {
 		}
 	}
 	for _, n := range spec.Task.Networks {
-		add(n.Target == networkops.HostID && spec.Annotations.Labels[dockerlabel.Stack] != "", "network_mode host")
+		add(n.Target == network.HostID && spec.Annotations.Labels[dockerlabel.Stack] != "", "network_mode host")
 	}
 	o, _ := taskopts.Of(spec.Task.GetContainer().Labels) // invalid options give no access
 	add(o.Privileged, "privileged")

@@ -12,8 +12,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
-	"satld/cluster/networkops"
 	"satld/internal/host/platform"
+	"satld/network"
 )
 
 // mayLack names fields of the recorded responses (Docker 20.10) that satld omits.
@@ -38,7 +38,7 @@ func TestRecordedExchanges(t *testing.T) {
 	// Pairs: an ID in the recordings, and the ID of the same object in this test.
 	ids := []string{
 		"mtjm7qalbb3ltvq3tiqpkot30", fakeNodeID,
-		"jb8gm4514dx1uhgispfjewy3g", networkops.HostID,
+		"jb8gm4514dx1uhgispfjewy3g", network.HostID,
 	}
 	replay := func(name string) any {
 		t.Helper()

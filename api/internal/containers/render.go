@@ -308,9 +308,9 @@ func endpoints(c executor.Snapshot, names func(string) string) map[string]*docke
 		out[names(e.NetworkID)] = ep
 	}
 	if len(out) == 0 && networkMode(c).IsHost() {
-		out[dockernet.NetworkHost] = &dockernet.EndpointSettings{NetworkID: networkops.HostID}
+		out[dockernet.NetworkHost] = &dockernet.EndpointSettings{NetworkID: network.HostID}
 		if c.State.Live() {
-			out[dockernet.NetworkHost].EndpointID = networkops.EndpointID(c.ID, networkops.HostID)
+			out[dockernet.NetworkHost].EndpointID = networkops.EndpointID(c.ID, network.HostID)
 		}
 	}
 	return out

@@ -14,6 +14,7 @@ import (
 	"satld/internal/model/facts"
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
+	"satld/orchestrator/links"
 )
 
 // awaited returns the services and jobs without which a task cannot start, by the names in its labels.
@@ -42,7 +43,7 @@ func (in *Input) lookAtOthers(tx store.ReadTx, known map[string]bool) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(isAwaited)) {
-		full, exists := fullName(tx, in.Service.Spec.Annotations.Labels, name)
+		full, exists := links.FullName(tx, in.Service.Spec.Annotations.Labels, name)
 		if !exists {
 			continue
 		}

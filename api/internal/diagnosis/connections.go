@@ -10,6 +10,7 @@ import (
 
 	"satld/api/internal/diagnosis/internal/problem"
 	"satld/healthcheck"
+	"satld/orchestrator/links"
 )
 
 // This file has the rows for a log that complains about another service.
@@ -31,7 +32,7 @@ func missesServer(e healthcheck.Evidence) bool {
 // missingNetwork needs a service that the task names as a host, and that shares no network with it.
 func missingNetwork(l logFacts) steps {
 	for _, s := range l.servers {
-		inSettings := connectsTo(&l.Service.Spec, &s.service.Spec) || hasHostVariable(&l.Service.Spec, &s.service.Spec) // Python's error has no name
+		inSettings := links.ConnectsTo(&l.Service.Spec, &s.service.Spec) || links.HasHostVariable(&l.Service.Spec, &s.service.Spec) // Python's error has no name
 		if s.apart && (mentions(l.lines, s.key) || inSettings) {
 			return steps{problem.NoCommonNetwork.With(given{Service: s.key})}
 		}

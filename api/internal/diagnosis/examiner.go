@@ -31,6 +31,8 @@ import (
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
+	"satld/orchestrator/links"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 
@@ -150,9 +152,10 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 		}
 		for _, svc := range services {
 			in := &Input{ServiceView: viewOf(tx, svc, nodes), Now: now, Selected: len(ids) > 0, Silent: silent}
-			in.Jobs, in.Needs = awaitedJobs(in, tx), needs(tx, svc)
+			in.Jobs, in.Needs = awaitedJobs(in, tx), links.Needs(tx, svc)
 			in.hidden = hiddenFromPeers(in, storepeek.EachService(tx))
-			in.neighbours, in.fronted = readNeighbours(in, tx), readFronted(in, tx)
+			in.neighbours = readNeighbours(in, tx)
+			in.fronted = slices.ContainsFunc(in.Tasks, task.HasClosedPort) && links.Fronted(tx, svc) // only a closed port makes it matter
 			in.apart, in.awaitedPeer = readApart(in, tx), readAwaitedPeer(in, tx)
 			in.conversion = orchestrator.ConversionOf(tx, svc, now)
 			in.Undone, in.undid = readUndone(tx, svc)

@@ -3,7 +3,6 @@
 package diagnosis
 
 import (
-	"iter"
 	"net/netip"
 	"slices"
 
@@ -12,7 +11,6 @@ import (
 
 	"satld/api/internal/diagnosis/internal/problem"
 	"satld/cluster/allocator"
-	"satld/cluster/networkops"
 	"satld/cluster/objects"
 	"satld/internal/model/hostdrops"
 	"satld/internal/model/portaddr"
@@ -21,6 +19,7 @@ import (
 	"satld/internal/util/fault"
 	"satld/internal/util/loop"
 	"satld/network"
+	"satld/orchestrator/links"
 	"satld/swarmspec"
 )
 
@@ -36,31 +35,13 @@ const (
 // readNeighbours returns how other services reach this one. Only a firewall makes that matter, so it usually reads nothing.
 func readNeighbours(in *Input, tx store.ReadTx) neighbours {
 	reports := func(t *api.Task) bool { return swarmspec.EngineLabel(in.Nodes[t.NodeID], hostdrops.Label) != "" }
-	if !slices.ContainsFunc(in.Tasks, reports) || !sharesNetwork(in.Service, storepeek.EachService(tx)) {
+	if !slices.ContainsFunc(in.Tasks, reports) || len(links.Neighbours(tx, in.Service)) == 0 {
 		return noNeighbours
 	}
 	if allocator.Claimant(in.Service, nil, storepeek.Cluster(tx)).Named {
 		return byVirtualIP
 	}
 	return byAddress
-}
-
-// sharesNetwork reports whether another service is in one of a service's networks, apart from the predefined ones.
-func sharesNetwork(s *api.Service, all iter.Seq[*api.Service]) bool {
-	for other := range all {
-		if other.ID != s.ID && inOwnNetwork(s, other) {
-			return true
-		}
-	}
-	return false
-}
-
-// inOwnNetwork reports whether two services have a network in common, apart from the predefined ones.
-func inOwnNetwork(s, other *api.Service) bool {
-	return slices.ContainsFunc(other.Spec.Task.Networks, func(n *api.NetworkAttachmentConfig) bool {
-		predefined := n.Target == networkops.HostID || n.Target == network.DefaultID
-		return !predefined && objects.InNetwork(s, n.Target)
-	})
 }
 
 // droppedTraffic applies to a service with a serving task whose clients the firewall of its node keeps away.
@@ -100,7 +81,7 @@ func dropped(in *Input, drop hostdrops.Drop, node string) *problem.Problem {
 
 // forwardedPort returns the first published port whose connections of other hosts a node forwards, or nil.
 func forwardedPort(in *Input) *api.PortConfig {
-	if in.Service.Endpoint == nil || objects.InNetwork(in.Service, networkops.HostID) {
+	if in.Service.Endpoint == nil || objects.InNetwork(in.Service, network.HostID) {
 		return nil
 	}
 	for _, p := range in.Service.Endpoint.Ports {

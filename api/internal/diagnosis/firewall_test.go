@@ -4,16 +4,14 @@ package diagnosis
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 
-	"satld/cluster/networkops"
-	"satld/cluster/objects"
 	"satld/internal/model/hostdrops"
+	"satld/network"
 	"satld/swarmspec"
 )
 
@@ -41,7 +39,7 @@ func TestDroppedTraffic(t *testing.T) {
 			w.Service.Spec.Annotations.Labels = map[string]string{swarmspec.LabelProxyProtocol: "v2"}
 		}, healthy},
 		"in the host's network": {"n1", ufw, func(w *world) {
-			w.Service.Spec.Task.Networks = []*api.NetworkAttachmentConfig{{Target: networkops.HostID}}
+			w.Service.Spec.Task.Networks = []*api.NetworkAttachmentConfig{{Target: network.HostID}}
 		}, healthy},
 	} {
 		w := newWorld()
@@ -57,18 +55,6 @@ func TestDroppedTraffic(t *testing.T) {
 		d := w.after(time.Hour)
 		if got := fmt.Sprint(d.State, ": ", d.Summary); got != c.want || d.Problem != nil && !strings.Contains(d.Problem.Advice, c.drop.Fix) {
 			t.Errorf("%s: got %s with %+v, want %s", name, got, d.Problem, c.want)
-		}
-	}
-}
-
-func TestSharesNetwork(t *testing.T) {
-	in := func(id, networkID string) *api.Service {
-		return &api.Service{ID: id, Spec: api.ServiceSpec{Task: api.TaskSpec{Networks: []*api.NetworkAttachmentConfig{{Target: networkID}}}}}
-	}
-	all := []*api.Service{in("web", "back"), in("db", "back"), in("alone", "front"), in("a", networkops.HostID), in("b", networkops.HostID)}
-	for _, s := range all {
-		if got, want := sharesNetwork(s, slices.Values(all)), objects.InNetwork(s, "back"); got != want {
-			t.Errorf("%s: got %t", s.ID, got)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"satld/api/internal/diagnosis/internal/problem"
 	"satld/cluster/objects"
 	"satld/internal/model/rolloutstate"
+	"satld/orchestrator/task"
 )
 
 // history is the tasks and records in which the cause of one event may be looked for.
@@ -65,7 +66,7 @@ func rolloutHistory(in *Input) history {
 		if changed(t).Before(deployed) || created(t).After(undone) {
 			return false
 		}
-		return in.outdated(t) || overdue(t) != "" || !entered(t).After(undone)
+		return in.outdated(t) || overdue(t) != "" || !task.Entered(t).After(undone)
 	}
 	return historyWith(in, ofUndone, func(r Record) bool { return !r.At.Before(deployed) && r.At.Before(undone.Add(recordLag)) })
 }

@@ -52,7 +52,7 @@ type Input struct {
 	recent      recentDeploy                  // see readRecentDeploy
 	undid       undone                        // see readUndone
 	conversion  *orchestrator.Conversion
-	fronted     bool // see readFronted
+	fronted     bool // see links.Fronted
 	hidden      bool // see hiddenFromPeers
 	local       bool // made from this node's containers, which lack most of the spec
 }

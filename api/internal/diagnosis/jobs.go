@@ -15,6 +15,7 @@ import (
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/loop"
+	"satld/orchestrator/links"
 )
 
 // awaitedJobs reads the jobs that the service's update or its first tasks wait for.
@@ -29,7 +30,7 @@ func awaitedJobs(in *Input, tx store.ReadTx) map[string]*Input {
 	}
 	jobs := map[string]*Input{}
 	for _, name := range depends.List(awaited...) {
-		full, _ := fullName(tx, labels, name)
+		full, _ := links.FullName(tx, labels, name)
 		job := storepeek.ServiceNamed(tx, full)
 		if job != nil && job.JobStatus != nil {
 			view := objects.ServiceView{Service: job, Tasks: storepeek.TasksOf(tx, job.ID), Nodes: in.Nodes}

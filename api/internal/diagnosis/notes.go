@@ -21,6 +21,7 @@ import (
 	"satld/internal/model/taskopts"
 	"satld/internal/model/traits"
 	"satld/orchestrator"
+	"satld/orchestrator/task"
 	"satld/swarmspec"
 )
 
@@ -95,7 +96,7 @@ func sharedPorts(x *exam) (all remarks) {
 func unusedPort(x *exam) remarks {
 	for _, s := range x.allSlots() {
 		r := condition.Of(s.task).Ports
-		if r != nil && len(r.Closed) > 0 && s.serving > 0 && !traits.TaskLifetime(s.task).IsJob() && !x.closedMatters(s.task, r) {
+		if r != nil && len(r.Closed) > 0 && s.serving > 0 && !traits.TaskLifetime(s.task).IsJob() && !task.ClosedPortsMatter(s.task, x.fronted) {
 			f := given{Closed: r.Closed[0], Ports: r.Instead}
 			if x.fronted && len(r.Instead) > 0 {
 				return remarks{x.has(problem.PortUnusedBehindProxy.With(f))}

@@ -56,7 +56,7 @@ func resumedOutage(in *Input) time.Time {
 	last := in.Served.Last
 	relapsed := func(t *api.Task) bool {
 		fails := failed(t) || t.Status.State == api.TaskStateRunning && condition.Of(t).Unhealthy()
-		after := entered(t).Sub(last.End)
+		after := task.Entered(t).Sub(last.End)
 		return fails && passed(t) && after >= 0 && after < briefReturn
 	}
 	soon := in.Now.Sub(last.End) < briefReturn+recordedWithin // or else another replica has served on
@@ -103,7 +103,7 @@ func lastServed(in *Input) time.Time {
 		case !ordered.IsZero():
 			last = loop.Later(last, ordered)
 		default:
-			last = loop.Later(last, entered(t))
+			last = loop.Later(last, task.Entered(t))
 		}
 	}
 	last = cmp.Or(last, replaced) // without a history

@@ -6,13 +6,13 @@ import (
 	"iter"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/healthcheck"
 	"satld/internal/model/dockerlabel"
 	"satld/internal/model/traits"
+	"satld/orchestrator/links"
 	"satld/swarmspec"
 )
 
@@ -31,7 +31,7 @@ func hiddenFromPeers(in *Input, all iter.Seq[*api.Service]) bool {
 		return false
 	}
 	if replicated := spec.GetReplicated(); replicated == nil || replicated.Replicas > 1 {
-		return connectsTo(spec, spec)
+		return links.ConnectsTo(spec, spec)
 	}
 	for other := range all {
 		if other.ID != in.Service.ID && arePeers(spec, &other.Spec) {
@@ -53,35 +53,8 @@ func arePeers(a, b *api.ServiceSpec) bool {
 	if unnumbered(a.Annotations.Name) == unnumbered(b.Annotations.Name) {
 		return true // a file may have the addresses
 	}
-	return connectsTo(a, b) && connectsTo(b, a)
+	return links.ConnectsTo(a, b) && links.ConnectsTo(b, a)
 }
 
 // unnumbered returns a name without the number at its end: "etcd" for etcd-1.
 func unnumbered(name string) string { return strings.TrimRight(name, "0123456789-_") }
-
-// hasHostVariable reports whether a variable such as DB_HOST has the name of another service.
-func hasHostVariable(from, to *api.ServiceSpec) bool {
-	return slices.ContainsFunc(from.Task.GetContainer().Env, func(variable string) bool {
-		name, value, _ := strings.Cut(variable, "=")
-		return strings.HasSuffix(name, "HOST") && swarmspec.HasName(to, value)
-	})
-}
-
-// connectsTo reports whether the command or environment of a service has NAME:PORT or tasks.NAME for another.
-func connectsTo(from, to *api.ServiceSpec) bool {
-	c := from.Task.GetContainer()
-	endsAddress := func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(`=,;/@"'[]`, r) }
-	for _, text := range slices.Concat(c.Command, c.Args, c.Env) {
-		for word := range strings.FieldsFuncSeq(text, endsAddress) {
-			host, _, hasPort := strings.Cut(word, ":")
-			if strings.HasSuffix(word, ":") {
-				continue // the scheme of a URL
-			}
-			name, ofTasks := strings.CutPrefix(host, "tasks.")
-			if (hasPort || ofTasks) && swarmspec.HasName(to, name) {
-				return true
-			}
-		}
-	}
-	return false
-}

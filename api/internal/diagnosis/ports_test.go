@@ -16,6 +16,7 @@ import (
 	"satld/internal/model/policy"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/portclaims"
+	"satld/orchestrator/links"
 	"satld/swarmspec"
 )
 
@@ -133,7 +134,7 @@ func TestOnlyAProxyExcusesAClosedPort(t *testing.T) {
 		if err := s.Update(func(tx store.Tx) error { return other.save(tx, "other") }); err != nil {
 			t.Fatal(err)
 		}
-		s.View(func(tx store.ReadTx) { web.fronted = readFronted(&web.Input, tx) })
+		s.View(func(tx store.ReadTx) { web.fronted = links.Fronted(tx, web.Service) })
 		s.Close()
 		if d := web.after(time.Hour); d.State != c.want {
 			t.Errorf("%s: it is %s: %s", name, d.State, d.Summary)

@@ -209,7 +209,7 @@ func (f failingProbe) slowStart() []problem.Statement {
 	case limit == 0:
 		within, raise, limit = problem.WithinStartPeriod, problem.RaiseStartPeriod, max(f.StartPeriod, healthcheck.ReportedStart(f.task))
 	}
-	if used := f.in.Now.Sub(entered(f.task)); f.task.Status.State == api.TaskStateStarting && used < limit/2 && overdue(f.task) == "" {
+	if used := f.in.Now.Sub(task.Entered(f.task)); f.task.Status.State == api.TaskStateStarting && used < limit/2 && overdue(f.task) == "" {
 		return []problem.Statement{within.With(given{Time: max(used, 0).Round(time.Second), Limit: limit})}
 	}
 	if 2*limit > time.Hour {

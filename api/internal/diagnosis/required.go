@@ -21,6 +21,7 @@ import (
 	"satld/internal/model/taskstate"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
+	"satld/orchestrator/links"
 	"satld/swarmspec"
 )
 
@@ -115,7 +116,7 @@ func requiredBy(tx store.ReadTx, s *api.Service) map[string]string {
 	full := make(map[string]string)
 	for _, name := range swarmspec.Required(labels, c.Labels) {
 		full[name] = ""
-		if found, exists := fullName(tx, labels, name); exists {
+		if found, exists := links.FullName(tx, labels, name); exists {
 			full[name] = found
 		}
 	}

@@ -52,7 +52,7 @@ func overloadedTask(s slotFacts) *trouble {
 	if !s.is(api.TaskStateRunning) || s.c.Overload == condition.NoOverload {
 		return nil
 	}
-	return s.since(entered(s.task), overload)
+	return s.since(task.Entered(s.task), overload)
 }
 
 // runningTask looks at its ports and at the health label of its image. A closed port says more

@@ -92,8 +92,8 @@ func runningJob(in *Input, t *api.Task) *trouble {
 	case in.Silent[t.ID]:
 		p := in.has(problem.NodeSilent.With(given{Node: in.Host(t.NodeID)})).Instead(problem.RunMayContinue)
 		return &trouble{since: cmp.Or(downSince(in.Nodes[t.NodeID]), in.Now), explain: in.about(t, p).Clone}
-	case t.JobIteration != nil && in.Now.Sub(entered(t)) >= limit: // only jobs can raise it
-		return &trouble{since: entered(t).Add(limit), explain: in.about(t, in.has(problem.RunOverdue.With(given{Limit: limit}))).Clone}
+	case t.JobIteration != nil && in.Now.Sub(task.Entered(t)) >= limit: // only jobs can raise it
+		return &trouble{since: task.Entered(t).Add(limit), explain: in.about(t, in.has(problem.RunOverdue.With(given{Limit: limit}))).Clone}
 	}
 	return noTrouble
 }

@@ -157,7 +157,7 @@ func (in *Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 func predecessor(t *api.Task, earlier []*api.Task) (last *api.Task) {
 	for _, o := range earlier {
 		left := failed(o) || o.DesiredState > api.TaskStateRunning
-		failedSince := last != nil && failed(o) && entered(o).After(entered(last)) && !entered(o).After(created(t))
+		failedSince := last != nil && failed(o) && task.Entered(o).After(task.Entered(last)) && !task.Entered(o).After(created(t))
 		if last == nil && left || failedSince {
 			last = o
 		}
@@ -310,15 +310,6 @@ func (in *Input) stopping(t *api.Task) *api.Task {
 		}
 	}
 	return nil
-}
-
-// entered returns when a task reached its status. Unlike task.Since, it stays when a new leader hears that again.
-func entered(t *api.Task) time.Time {
-	at := task.Since(t)
-	if own := swarmspec.Time(t.Status.Timestamp); own.After(created(t)) && own.Before(at) {
-		return own
-	}
-	return at
 }
 
 // changed returns when the leader or the node of a task last changed it.

@@ -81,7 +81,7 @@ func completedTask(s slotFacts) *trouble {
 	case !s.completed:
 		return nil
 	case s.mayBeLostWorker(s.task):
-		return s.sinceWith(entered(s.task), problem.WorkerExited, problem.MayRunOnce)
+		return s.sinceWith(task.Entered(s.task), problem.WorkerExited, problem.MayRunOnce)
 	}
 	return noTrouble
 }
@@ -114,7 +114,7 @@ func stoppedContainer(s slotFacts) *trouble {
 		return nil
 	}
 	f := given{TaskID: s.name() + "." + objects.SlotKey(s.task), Node: s.Host(s.task.NodeID)}
-	return s.sinceWith(entered(s.task), problem.ContainerStopped.With(f))
+	return s.sinceWith(task.Entered(s.task), problem.ContainerStopped.With(f))
 }
 
 func unhealthyTask(s slotFacts) *trouble {
@@ -125,7 +125,7 @@ func unhealthyTask(s slotFacts) *trouble {
 	if !fails && !cannotStart {
 		return nil
 	}
-	return s.since(entered(s.task), func(in *Input, t *api.Task) *problem.Problem {
+	return s.since(task.Entered(s.task), func(in *Input, t *api.Task) *problem.Problem {
 		p := probeProblem(in, t)
 		if names := swarmspec.RequiredBy(t); len(names) > 0 {
 			p.Lead(problem.RequiredMayHang.With(given{Names: names}))
@@ -139,7 +139,7 @@ func withdrawnTask(s slotFacts) *trouble {
 	if !s.is(api.TaskStateRunning) || hasTraffic && Ready(s.task, s.Nodes[s.task.NodeID]) {
 		return nil
 	}
-	return s.since(entered(s.task), withdrawal)
+	return s.since(task.Entered(s.task), withdrawal)
 }
 
 // withdrawal returns the problem of a task that an operator has withdrawn or paused, or that stops with its machine.
@@ -253,7 +253,7 @@ func ignoredVerdict(s slotFacts) *trouble {
 	if e := s.Evidence[s.task.ID]; !s.is(api.TaskStateRunning) || !ignoresVerdict(s.task) || !e.Failing() || !e.Unhealthy {
 		return nil
 	}
-	return s.since(entered(s.task), probeProblem)
+	return s.since(task.Entered(s.task), probeProblem)
 }
 
 // ignoresVerdict reports whether a task keeps its traffic when it is unhealthy. The store then does not know.

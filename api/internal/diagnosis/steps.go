@@ -57,7 +57,7 @@ func stepOf(in *Input, canaries *satl.Canaries) *satl.Step {
 // stepOfTask returns the step of a task, which is zero if nothing waits for the task.
 func stepOfTask(in *Input, t *api.Task, canaries *satl.Canaries) satl.Step {
 	state, own := t.Status.State, taskstate.Of(t)
-	heldBack := prepared(t) && in.Now.Sub(entered(t)) >= time.Second // most tasks pass through this state
+	heldBack := prepared(t) && in.Now.Sub(task.Entered(t)) >= time.Second // most tasks pass through this state
 	switch {
 	case state > api.TaskStateRunning, liveness.Absent(t), in.Silent[t.ID]:
 		return satl.Step{}
@@ -68,7 +68,7 @@ func stepOfTask(in *Input, t *api.Task, canaries *satl.Canaries) satl.Step {
 	case state == api.TaskStateRunning:
 		return stepOfRunning(in, t, canaries)
 	case state == api.TaskStateStarting && in.probed():
-		return satl.Step{Kind: satl.StepProbe, Since: entered(t)}
+		return satl.Step{Kind: satl.StepProbe, Since: task.Entered(t)}
 	case t.DesiredState < api.TaskStateRunning && own.Restart.DueAt.After(in.Now):
 		return satl.Step{Kind: satl.StepRestart, Since: created(t), Until: own.Restart.DueAt}
 	case t.DesiredState < api.TaskStateRunning && len(own.Awaits) > 0:
@@ -80,9 +80,9 @@ func stepOfTask(in *Input, t *api.Task, canaries *satl.Canaries) satl.Step {
 	case state == api.TaskStatePreparing && condition.Of(t).Cause == condition.GettingImage:
 		return satl.Step{Kind: satl.StepImage, Since: created(t)}
 	case heldBack && condition.Of(t).Capacity > 0:
-		return satl.Step{Kind: satl.StepRoom, Since: entered(t)}
+		return satl.Step{Kind: satl.StepRoom, Since: task.Entered(t)}
 	case heldBack:
-		return satl.Step{Kind: satl.StepTurn, Since: entered(t)}
+		return satl.Step{Kind: satl.StepTurn, Since: task.Entered(t)}
 	}
 	return satl.Step{Kind: satl.StepStart, Since: loop.Later(created(t), task.StartedAt(t))}
 }
@@ -91,19 +91,19 @@ func stepOfRunning(in *Input, t *api.Task, canaries *satl.Canaries) satl.Step {
 	watch, watched := in.watches[t.ID]
 	switch c := condition.Of(t); {
 	case traits.TaskLifetime(t).IsJob():
-		return satl.Step{Kind: satl.StepRun, Since: entered(t)}
+		return satl.Step{Kind: satl.StepRun, Since: task.Entered(t)}
 	case in.outdated(t):
 		return satl.Step{}
 	case canaries != nil && !canaries.PromoteAt.IsZero():
 		return satl.Step{Kind: satl.StepWatch, Since: canaries.HealthySince, Until: canaries.PromoteAt}
 	case c.Unhealthy():
-		return satl.Step{Kind: satl.StepProbe, Since: entered(t)}
+		return satl.Step{Kind: satl.StepProbe, Since: task.Entered(t)}
 	case in.refuses(t), watch.AwaitsListener:
 		return satl.Step{Kind: satl.StepPort, Since: loop.Later(created(t), task.StartedAt(t))}
 	case watched:
 		return satl.Step{Kind: satl.StepWatch, Since: watch.Since, Until: watch.Until}
 	case c.Unconfirmed:
-		return satl.Step{Kind: satl.StepConfirm, Since: entered(t)}
+		return satl.Step{Kind: satl.StepConfirm, Since: task.Entered(t)}
 	}
 	return satl.Step{}
 }

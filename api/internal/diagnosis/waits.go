@@ -42,7 +42,7 @@ func preparingTask(s slotFacts) *trouble {
 	if c.PullError != "" {
 		return s.since(created(t), retriedPull).tentativeIf(s.Now.Sub(created(t)) < pullPatience)
 	}
-	begun := entered(t)
+	begun := task.Entered(t)
 	if c.Cause == condition.GettingImage { // its node renews the status
 		if begun = begun.Add(-c.Waited); c.Waited == 0 || begun.Before(created(t)) {
 			begun = created(t)
@@ -71,7 +71,7 @@ func startingTask(s slotFacts) *trouble {
 	if !s.is(api.TaskStateStarting) {
 		return nil
 	}
-	waited, limit := s.Now.Sub(entered(t)), given{Limit: orchestrator.StartWait(t).Round(time.Second)}
+	waited, limit := s.Now.Sub(task.Entered(t)), given{Limit: orchestrator.StartWait(t).Round(time.Second)}
 	late := waited >= task.StartLimit && waited >= orchestrator.StartWait(t)
 	switch filter := swarmspec.EngineLabel(s.Nodes[t.NodeID], platform.FilterLabel); {
 	case s.Evidence[t.ID].Failing():
@@ -85,7 +85,7 @@ func startingTask(s slotFacts) *trouble {
 
 	p := probeProblem(s.Input, t)
 	certain := late || p.Kind() == satl.ProbeCommand || s.onlySpared(waited)
-	switch allowed := declaredStart(t); {
+	switch allowed := task.DeclaredStart(t); {
 	case late:
 		p.Add(problem.PastStartLimit.With(limit))
 	case p.Kind() == satl.ProbePort && waited < allowed:
@@ -110,16 +110,6 @@ func (s slotFacts) onlySpared(waited time.Duration) bool {
 		return waited >= healthcheck.WorstStart(probe)
 	}
 	return e.Unhealthy
-}
-
-// declaredStart returns how long the spec or the image of a task says that its start may take, or 0.
-func declaredStart(t *api.Task) time.Duration {
-	s, _ := ProbeOf(t)
-	var ready time.Duration
-	if c := t.Spec.GetContainer(); c != nil {
-		ready, _ = time.ParseDuration(c.Labels[healthcheck.ReadyPrefix+"start-limit"]) // or else 0
-	}
-	return max(s.StartPeriod, s.StartLimit, ready, healthcheck.ReportedStart(t))
 }
 
 // heldBack applies to a task that waits for its turn, which is the rollout's matter.

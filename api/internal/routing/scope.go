@@ -10,7 +10,6 @@ import (
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/satl"
-	"satld/cluster/networkops"
 	"satld/cluster/objects"
 	"satld/internal/model/reason"
 	"satld/internal/store/storepeek"
@@ -38,7 +37,7 @@ func readScope(from *store.MemoryStore, ids []string) scope {
 			}
 		}
 		for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
-			if svc := storepeek.Service(tx, id); svc != nil && !objects.InNetwork(svc, networkops.HostID) {
+			if svc := storepeek.Service(tx, id); svc != nil && !objects.InNetwork(svc, network.HostID) {
 				s.add(tx, svc)
 			}
 		}

@@ -20,6 +20,9 @@ type Ports struct {
 	Instead []uint16 `json:",omitzero"`
 }
 
+// WrongTarget reports whether the task listens on other ports, and nowhere on the first closed one.
+func (p *Ports) WrongTarget() bool { return p.Closed[0].Bound == Nowhere && len(p.Instead) > 0 }
+
 // ClosedPort is a published port at whose target nothing accepts clients.
 type ClosedPort struct {
 	Proto             string
