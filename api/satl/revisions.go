@@ -23,6 +23,14 @@ type Revision struct {
 	LocalImage bool `json:",omitempty"`
 }
 
+// Verdict is what the leader concludes about the current revision of a service.
+type Verdict struct {
+	Outcome Outcome
+	// BrokenAt is the last evidence that its tasks do not work, although they have had their chance, such as a second
+	// crash in a row. It is also set after the revision has completed.
+	BrokenAt time.Time `json:",omitzero"`
+}
+
 // Outcome is how far the rollout of a revision has come. It is "not run" while the service has no tasks.
 type Outcome string
 

@@ -146,6 +146,8 @@ type Diagnosis struct {
 	// and after a rollback.
 	LastFailure *Problem `json:",omitempty"`
 	Rollout     *Rollout `json:",omitempty"` // the last update, if there was one
+	// Verdict is that on its current revision. A manager sets it only for selected services.
+	Verdict *Verdict `json:",omitempty"`
 	// Step is what its start, its rollout or its job waits for. It is set only for selected services.
 	Step *Step `json:",omitempty"`
 	// Canaries is set while an update waits for them. They count as Serving only up to Desired.

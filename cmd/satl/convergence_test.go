@@ -74,7 +74,7 @@ func play(t *testing.T, scenes ...scene) *daemontest.Daemon {
 				d.Rollout = &satl.Rollout{State: now.update.State, Message: now.update.Message}
 			}
 			if now.problem != nil {
-				d.State = satl.Down
+				d.State, d.Verdict = satl.Down, &satl.Verdict{Outcome: satl.OutcomeFailed, BrokenAt: daemontest.Now.Add(time.Hour)}
 			}
 			_ = reply.Encode(daemontest.StatusOf(0, d))
 		default:

@@ -132,8 +132,9 @@ func TestOnlyAChosenUpdateOrderIsSent(t *testing.T) {
 func TestDeployEndsWhenItsServiceStaysDown(t *testing.T) {
 	inShop(t)
 	answers := crashingShop()
-	crash := swarm.Task{Slot: 1, Status: swarm.TaskStatus{State: "failed", Timestamp: daemontest.Now.Add(time.Hour)}}
-	answers["GET /tasks"] = []swarm.Task{crash, crash}
+	answers["GET /tasks"] = []swarm.Task{{Meta: swarm.Meta{CreatedAt: daemontest.Now.Add(time.Minute)}, Slot: 1, Status: swarm.TaskStatus{State: "failed"}}}
+	status := answers["GET /satl/v1/status"].(satl.Status)
+	status.Services[0].Verdict = &satl.Verdict{Outcome: satl.OutcomeFailed, BrokenAt: daemontest.Now.Add(time.Hour)}
 	d, _ := daemontest.Answering(t, answers)
 	expect(t, d, 1, []string{"shop_web  failed     it is down: crashes with exit code 3\n"}, []string{"the deploy has failed"}, "compose", "up")
 	expect(t, d, 1, []string{"shop_web  timed out"}, []string{"has not succeeded within 1s"}, "compose", "up", "--wait-timeout", "1s")

@@ -162,6 +162,8 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 			in.recent, in.upSince = readRecentDeploy(in, tx), readUpSince(in, tx)
 			in.Required, in.IgnoredLabels = requiredBy(tx, svc), x.ignoredLabels(svc)
 			if in.Selected {
+				current := orchestrator.Revisions(tx, svc.ID).Current()
+				in.verdict = &satl.Verdict{Outcome: satl.Outcome(current.Outcome), BrokenAt: current.BrokenAt}
 				in.watches = orchestrator.WatchesOf(tx, svc, now)
 				in.described = swarmspec.Describe(tx, &svc.Spec, traits.Current(in.Tasks)...).String()
 			}

@@ -11,6 +11,7 @@ import (
 
 	"satld/api/internal/diagnosis/internal/problem"
 	"satld/api/internal/served"
+	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/executor"
 	"satld/healthcheck"
@@ -42,8 +43,9 @@ type Input struct {
 	Undone        uint64            // see readUndone
 
 	watches     map[string]orchestrator.Watch // of a selected service
-	onlyTask    string                        // see Examiner.Failures
 	described   string                        // likewise
+	verdict     *satl.Verdict                 // likewise
+	onlyTask    string                        // see Examiner.Failures
 	upSince     map[string]time.Time          // see readUpSince
 	servers     []server                      // see addServers
 	neighbours  neighbours                    // see readNeighbours

@@ -14,13 +14,16 @@ import (
 // second returns a time of a deploy that began at second 0.
 func second(n int) time.Time { return time.Unix(1e6+int64(n), 0) }
 
-// downAt returns a new service that is down at a second, and whose tasks have failed at others. Its next task starts.
-func downAt(now int, kind satl.ProblemKind, failures ...int) *Service {
+// downAt returns a new service that is down at a second, and that the leader has last found broken at another, if any.
+// Its next task starts.
+func downAt(now int, kind satl.ProblemKind, broken ...int) *Service {
 	s := &Service{Outcome: Outcome{Result: satl.ResultPending}}
 	s.Seen = Sight{Now: second(now), Waited: second(now).Sub(second(0))}
-	s.Seen.Diagnosis = &satl.Diagnosis{State: satl.Down, Since: second(0), Problem: &satl.Problem{Kind: kind}}
-	for _, at := range failures {
-		s.Seen.Tasks = append(s.Seen.Tasks, &api.Task{Slot: 1, Status: api.TaskStatus{State: api.TaskStateFailed, Timestamp: stampOf(second(at))}})
+	s.Seen.Diagnosis = &satl.Diagnosis{State: satl.Down, Since: second(0), Problem: &satl.Problem{Kind: kind}, Verdict: &satl.Verdict{}}
+	for _, at := range broken {
+		s.Seen.Diagnosis.Verdict.BrokenAt = second(at)
+		failure := api.TaskStatus{State: api.TaskStateFailed, Timestamp: stampOf(second(at))}
+		s.Seen.Tasks = append(s.Seen.Tasks, &api.Task{Meta: api.Meta{CreatedAt: stampOf(second(at - 5))}, Slot: 1, Status: failure})
 	}
 	s.Seen.Tasks = append(s.Seen.Tasks, &api.Task{Slot: 1, Status: api.TaskStatus{State: api.TaskStateStarting}})
 	return s
@@ -41,44 +44,39 @@ func TestGiveUpOnOneService(t *testing.T) {
 			s.Service.JobStatus, s.Service.Spec.Task.Restart = &api.JobStatus{}, &api.RestartPolicy{MaxAttempts: attempts}
 		}
 	}
-	rollsOut := func(next api.TaskState) func(*Sight) {
-		return func(s *Sight) { s.Diagnosis.Rollout, s.Tasks[0].Status.State = &satl.Rollout{State: "updating"}, next }
-	}
-	onTwoNodes := func(s *Sight) {
-		s.Service.Spec.Mode, s.Tasks[0].NodeID = &api.ServiceSpec_Global{Global: &api.GlobalService{}}, "other"
-	}
+	rollsOut := func(s *Sight) { s.Diagnosis.Rollout = &satl.Rollout{State: "updating"} }
+	noVerdict := func(s *Sight) { s.Diagnosis.Verdict = nil }
 	for name, c := range map[string]struct {
 		service *Service
 		edit    func(*Sight)
 		want    bool
 	}{
-		"a missing variable":                  {downAt(11, satl.Exits, 1, 6, 11), nil, true},
-		"a wrong command":                     {downAt(11, satl.StartFails, 1, 6, 11), nil, true},
-		"a wrong image":                       {downAt(11, satl.ImageMissing, 1, 6, 11), nil, true},
-		"one late crash":                      {downAt(40, satl.Exits, 30), nil, false},
-		"two early crashes, and a slow start": {downAt(200, satl.Exits, 1, 6), nil, false},
-		"crashes before the deploy":           {downAt(20, satl.Exits, -20, -10, 15), nil, false},
-		"one crash on each node":              {downAt(20, satl.Exits, 15, 15), onTwoNodes, false},
-		"one replica keeps crashing":          {downAt(11, satl.Exits, 1, 6, 11), degraded, true},
+		"a missing variable":                  {downAt(11, satl.Exits, 11), nil, true},
+		"a wrong command":                     {downAt(11, satl.StartFails, 11), nil, true},
+		"a wrong image":                       {downAt(11, satl.ImageMissing, 11), nil, true},
+		"broken before the deploy":            {downAt(20, satl.Exits, -10), nil, false},
+		"two early crashes, and a slow start": {downAt(200, satl.Exits), nil, false},
+		"the previous release has no verdict": {downAt(75, satl.PortClosed), noVerdict, false},
+		"and its wait ends too":               {downAt(600, satl.Exits), noVerdict, true},
+		"one replica keeps crashing":          {downAt(11, satl.Exits, 11), degraded, true},
 		"a wrong probe path":                  {downAt(90, satl.ProbeFails, 90), nil, true},
 		"a slow start":                        {downAt(290, satl.ProbeFails), tentative, false},
 		"spared after its start limit":        {downAt(301, satl.ProbeFails), nil, true},
 		"the probed port may open later":      {downAt(80, satl.ProbePort), nil, false},
 		"the probed port has not opened":      {downAt(90, satl.ProbePort, 90), nil, true},
-		"a wrong published port":              {downAt(60, satl.PortClosed), func(s *Sight) { s.Diagnosis.Problem.OtherPorts = []uint16{80} }, true},
+		"a wrong published port":              {downAt(60, satl.PortClosed, 60), nil, true},
+		"on one replica":                      {downAt(60, satl.PortClosed, 60), func(s *Sight) { degraded(s); s.Diagnosis.Serving, s.Diagnosis.Desired = 1, 2 }, true},
 		"no port is open yet":                 {downAt(75, satl.PortClosed), nil, false},
 		"a wrong constraint":                  {downAt(10, satl.Constraint), nil, true},
 		"a stopping task holds its port":      {downAt(30, satl.Placement), nil, false},
 		"no room for some replicas":           {downAt(60, satl.Placement), degraded, true},
 		"overloaded, but serving":             {downAt(600, satl.Overloaded), degraded, false},
-		"a rollout decides":                   {downAt(11, satl.Exits, 1, 6, 11), func(s *Sight) { s.Diagnosis.Rollout = &satl.Rollout{State: "updating"} }, false},
-		"a rollout waits for a lost node":     {downAt(70, satl.Placement), rollsOut(api.TaskStateNew), true},
-		"which a constraint names too":        {downAt(70, satl.Constraint), rollsOut(api.TaskStateNew), true},
-		"and that node may only reboot":       {downAt(50, satl.Placement), rollsOut(api.TaskStateNew), false},
-		"a rollout finds no node":             {downAt(70, satl.Placement), rollsOut(api.TaskStatePending), false},
-		"a job is retried without end":        {downAt(11, satl.Exits, 1, 6, 11), job(0), true},
-		"a job has attempts left":             {downAt(11, satl.Exits, 1, 6, 11), job(5), false},
-		"an older daemon":                     {downAt(11, satl.Exits, 1, 6, 11), func(s *Sight) { s.Diagnosis = nil }, false},
+		"a rollout decides":                   {downAt(700, satl.ProbeFails), rollsOut, false},
+		"a rollout waits for a lost node":     {downAt(60, satl.Placement, 60), rollsOut, true},
+		"and that node may only reboot":       {downAt(50, satl.Constraint), rollsOut, false},
+		"a job is retried without end":        {downAt(11, satl.Exits, 11), job(0), true},
+		"a job has attempts left":             {downAt(11, satl.Exits, 11), job(5), false},
+		"no diagnosis":                        {downAt(11, satl.Exits, 11), func(s *Sight) { s.Diagnosis = nil }, false},
 	} {
 		if c.edit != nil {
 			c.edit(&c.service.Seen)
@@ -103,7 +101,7 @@ func TestGiveUpWaitsForOthers(t *testing.T) {
 		"it has been ready for long":    {other: servingSince(20, "CMD", "true"), want: true},
 		"it may be slow, with no probe": {other: servingSince(0)},
 		"it has run for long":           {other: servingSince(-3600), want: true},
-		"it is broken too":              {other: downAt(100, satl.Exits, 50, 100), want: true},
+		"it is broken too":              {other: downAt(100, satl.Exits, 100), want: true},
 		"it waits for the broken one":   {other: downAt(100, satl.Waiting), want: true},
 		"it is not written yet":         {other: held, want: true},
 		"one outside starts":            {other: held, needed: []satl.Diagnosis{{State: satl.Updating}}},
@@ -111,7 +109,8 @@ func TestGiveUpWaitsForOthers(t *testing.T) {
 		"one outside has just started":  {other: held, needed: []satl.Diagnosis{{State: satl.Healthy, Since: second(50)}}},
 		"one outside is broken":         {other: held, needed: []satl.Diagnosis{{State: satl.Down, Problem: &satl.Problem{}}}, want: true},
 	} {
-		web := downAt(100, satl.Exits, 10, 40, 100)
+		web := downAt(100, satl.Exits, 100)
+		web.Seen.Tasks[0].Meta.CreatedAt = stampOf(second(40))
 		if got := GiveUp([]*Service{web, c.other}, c.needed); got != c.want || web.Pending() == c.want || !held.Pending() {
 			t.Errorf("%s: gives up: %t, with %+v", name, got, web.Outcome)
 		}

@@ -24,10 +24,6 @@ import (
 // defaultMonitor is the monitor time of a service without one.
 const defaultMonitor = 5 * time.Second
 
-// portWait is how long a deploy lets a task run before it must listen on a published port. The status reports a
-// closed port much earlier, but without a probe nothing tells a wrong port from a slow start.
-const portWait = 10 * time.Minute
-
 // DrainLimit is how long a scale-down waits for its stopping tasks, and a rollback keeps added services that such tasks
 // may use. Those of a lost node never end.
 const DrainLimit = time.Minute
@@ -137,10 +133,6 @@ func (s Sight) judge() Outcome {
 	case d.State.Broken() && s.keepsCompleting():
 		return Outcome{Result: satl.ResultFailed, Text: "it does not keep running"}
 	case d.Problem.Kind == satl.PortClosed && d.Serving < d.Desired:
-		mayStillOpen := n < desired || s.startedWithin(portWait, running)
-		if d.State.Broken() && !mayStillOpen {
-			return Outcome{Result: satl.ResultFailed, Text: d.Problem.Cause, Raw: true}
-		}
 		progress.Text += ", waiting for a published port to open"
 		return progress
 	}
@@ -197,11 +189,6 @@ func (s Sight) stopsSurplus(desired uint64) bool {
 		}
 	}
 	return uint64(len(slots)) > desired
-}
-
-// startedWithin reports whether any of the running tasks has run for less than d.
-func (s Sight) startedWithin(d time.Duration, running []*api.Task) bool {
-	return slices.ContainsFunc(running, func(t *api.Task) bool { return s.Now.Sub(entered(t)) < d })
 }
 
 // acceptedWorker reports whether a problem is only the exit with 0 of a worker whose update has completed by its policy.
@@ -276,8 +263,14 @@ func (s Sight) slots() (tasks []*api.Task, desired uint64) {
 // operator has withdrawn, an application's status file, an image's health label, overload, the host's firewall, and one closed port among several are no reasons to wait.
 func (s Sight) serves() bool {
 	d := s.Diagnosis
-	return d == nil || !d.State.Broken() || d.State == satl.Degraded && d.Problem != nil &&
-		slices.Contains([]satl.ProblemKind{satl.NodeLost, satl.Withdrawn, satl.PortClosed, satl.PortTaken, satl.FirewallDrops, satl.AppUnhealthy, satl.ImageHealth, satl.Overloaded}, d.Problem.Kind)
+	if d == nil || !d.State.Broken() {
+		return true
+	}
+	if d.State != satl.Degraded || d.Problem == nil {
+		return false
+	}
+	harmless := []satl.ProblemKind{satl.NodeLost, satl.Withdrawn, satl.PortTaken, satl.FirewallDrops, satl.AppUnhealthy, satl.ImageHealth, satl.Overloaded}
+	return slices.Contains(harmless, d.Problem.Kind) || d.Problem.Kind == satl.PortClosed && d.Serving >= d.Desired
 }
 
 // monitor returns how long running tasks must serve if no rollout accepts them.

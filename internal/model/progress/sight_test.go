@@ -33,7 +33,6 @@ func TestOutcomes(t *testing.T) {
 		}
 	}
 	young := func(s *seen) { s.Tasks = tasks(now.Add(-time.Second), "running", "running") }
-	slow := func(s *seen) { s.Tasks = tasks(now.Add(-75*time.Second), "running", "running") }
 	have := func(states ...swarm.TaskState) func(*seen) {
 		return func(s *seen) { s.Tasks = tasks(earlier, states...) }
 	}
@@ -110,8 +109,7 @@ func TestOutcomes(t *testing.T) {
 		"its port is not open yet":           {edits{refusing(satl.Updating)}, satl.ResultPending},
 		"down while it recovers":             {edits{recovers}, satl.ResultPending},
 		"the same in a rollout":              {edits{recovers, update("updating", "")}, satl.ResultPending},
-		"its port opens late":                {edits{slow, refusing(satl.Down)}, satl.ResultPending},
-		"its port stays closed":              {edits{refusing(satl.Down)}, satl.ResultFailed},
+		"its port opens late":                {edits{refusing(satl.Down)}, satl.ResultPending},
 		"one of its ports is closed":         {edits{refusing(satl.Degraded), func(s *seen) { s.Diagnosis.Serving = 2 }}, satl.ResultServing},
 		"a migration is restarted":           {edits{migrates, problem(satl.Exits)}, satl.ResultFailed},
 		"paused":                             {edits{update("paused", "update paused due to")}, satl.ResultFailed},

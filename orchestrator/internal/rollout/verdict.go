@@ -12,6 +12,7 @@ import (
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/links"
 	"satld/orchestrator/task"
 )
 
@@ -19,17 +20,19 @@ import (
 func Revisions(s *snapshot.Snapshot) revision.History {
 	h := revision.Read(s.Tx, s.Service)
 	current := h.Current()
+	broken := findSetback(s, current.Created.Add(rolloutstate.Patience))
 	if current.Outcome != revision.Completed { // later failures are not the revision's
-		current.Verdict = judge(s, *current)
+		current.Verdict = judge(s, *current, broken)
 	}
+	current.BrokenAt = broken.at
 	current.Works = works(s)
 	return h
 }
 
-// judge returns how far the current revision has come. Releases, incidents and the API only read this verdict.
-func judge(s *snapshot.Snapshot, recorded revision.Revision) revision.Verdict {
+// judge returns how far the current revision has come. Releases, incidents, the API and waiting commands only read this verdict.
+func judge(s *snapshot.Snapshot, recorded revision.Revision, broken setback) revision.Verdict {
 	if s.Service.JobStatus != nil {
-		return judgeRun(view.RunOf(s.Service, s.View.Tasks))
+		return judgeRun(s, broken)
 	}
 	begun := s.Rollout.Phase != rolloutstate.NotBegun
 	switch {
@@ -40,7 +43,7 @@ func judge(s *snapshot.Snapshot, recorded revision.Revision) revision.Verdict {
 	case recorded.Outcome == revision.Failed: // its rollout went on after too many failures
 		return recorded.Verdict
 	case s.Rollout.Active():
-		return judgeActive(s)
+		return broken.verdict()
 	case !begun && MustBegin(s):
 		return revision.Verdict{Outcome: revision.RollingOut}
 	case s.Tasks.Any(func(t *snapshot.Task) bool { return endured(s, t) }): // its tasks have needed no rollout
@@ -48,30 +51,15 @@ func judge(s *snapshot.Snapshot, recorded revision.Revision) revision.Verdict {
 	case begun && recorded.Outcome != revision.NotRun && !wantsNoTask(s):
 		return revision.Verdict{Outcome: revision.Completed}
 	}
-	return judgeUnproven(s, recorded)
-}
-
-// judgeActive is judge during a rollout. That has a deadline for each step, but it waits for a lost node that has its data or its address.
-func judgeActive(s *snapshot.Snapshot) revision.Verdict {
-	mayHandOver := func(t *snapshot.Task) bool { return task.Occupies(t.Task) && t.Reachable() }
-	stranded := s.Live.First(func(t *snapshot.Task) bool {
-		late := s.Now.Sub(task.CreatedAt(t.Task)) >= task.PendingLimit
-		return late && t.WaitsForVolume() && !t.Slot.Tasks.Any(mayHandOver)
-	})
-	if stranded != nil {
-		return failsSoFar(task.Describe(stranded.Task))
-	}
-	return revision.Verdict{Outcome: revision.RollingOut}
+	return judgeUnproven(s, recorded, broken)
 }
 
 // judgeUnproven is judge for a spec that no rollout watches and no task has proven, as in a first deploy.
-func judgeUnproven(s *snapshot.Snapshot, recorded revision.Revision) revision.Verdict {
-	if !wantsNoTask(s) {
-		if why := whyBroken(s, recorded); why != "" {
-			return failsSoFar(why)
-		}
+func judgeUnproven(s *snapshot.Snapshot, recorded revision.Revision, broken setback) revision.Verdict {
+	if broken.why != "" && !wantsNoTask(s) {
+		return broken.verdict()
 	}
-	if recorded.Number == 1 && s.Tasks.Any(func(t *snapshot.Task) bool { return Worked(s, t) }) {
+	if recorded.Number == 1 && s.Tasks.Any(func(t *snapshot.Task) bool { return serves(s, t) }) {
 		// An update may follow at once, and needs a revision to return to.
 		return revision.Verdict{Outcome: revision.Completed, Provisional: true}
 	}
@@ -81,37 +69,18 @@ func judgeUnproven(s *snapshot.Snapshot, recorded revision.Revision) revision.Ve
 	return revision.Verdict{Outcome: revision.RollingOut}
 }
 
-// failsSoFar returns the verdict on a revision whose tasks satld keeps trying to run.
-func failsSoFar(why string) revision.Verdict {
-	return revision.Verdict{Outcome: revision.Failed, Reason: why, Provisional: true}
-}
+// serves is Worked for a task that does not refuse its clients.
+func serves(s *snapshot.Snapshot, t *snapshot.Task) bool { return Worked(s, t) && !refuses(s, t) }
 
-// whyBroken returns why the tasks of a revision do not come up although they have had their chance, or "".
-func whyBroken(s *snapshot.Snapshot, r revision.Revision) string {
-	failed := s.Tasks.Only(func(t *snapshot.Task) bool {
-		if !task.EndedByItself(t.Task) || t.Completed() || t.HasOlderSpec() || t.Excused() {
-			return false
-		}
-		// Many a program fails only at its first start, or during the first seconds of a deploy.
-		hadItsChance := t.Tally().Count > 0 || condition.Of(t.Task).Cause == condition.Unhealthy
-		return t.State.Restart.Final() || hadItsChance && task.Since(t.Task).Sub(r.Created) >= rolloutstate.Patience
-	})
-	if len(failed) > 0 {
-		return task.Describe(slices.MaxFunc(failed, snapshot.NewestFirst).Task) // the oldest
-	}
-	for _, t := range s.Live {
-		if deadline, limit := t.StartDeadline(); t.Role != snapshot.Ended && s.Reached(deadline) {
-			return task.Overdue(t.Task, limit)
-		}
-	}
-	return ""
+func refuses(s *snapshot.Snapshot, t *snapshot.Task) bool {
+	return t.Runs() && task.HasClosedPort(t.Task) && task.Refuses(t.Task, s.Tx != nil && links.Fronted(s.Tx, s.Service))
 }
 
 // endured reports whether a task proves the service's spec. One that keeps crashing serves for a moment too.
 func endured(s *snapshot.Snapshot, t *snapshot.Task) bool {
 	window := s.Rollout.Config.Window
 	if t.Role != snapshot.Ended {
-		return Worked(s, t) && s.Now.Sub(task.StartedAt(t.Task)) >= window
+		return serves(s, t) && s.Now.Sub(task.StartedAt(t.Task)) >= window
 	}
 	ran := condition.Of(t.Task).Ran // unlike the age of the task, it leaves out a pull
 	return Worked(s, t) && (t.Completed() || ran == 0 || ran >= window)
@@ -126,8 +95,7 @@ func works(s *snapshot.Snapshot) bool {
 		if t.Role == snapshot.Ended {
 			return s.Migration && t.Completed() && endured(s, t)
 		}
-		ports := condition.Of(t.Task).Ports
-		return t.Live && endured(s, t) && (ports == nil || ports.Some)
+		return t.Live && endured(s, t)
 	}
 	var slots uint64
 	for _, sl := range s.Slots {
@@ -156,14 +124,14 @@ func PlanVerdict(s *snapshot.Snapshot) []intent.Intent {
 }
 
 // judgeRun is judge for a job, whose last run decides.
-func judgeRun(run view.JobRun) revision.Verdict {
-	switch {
+func judgeRun(s *snapshot.Snapshot, broken setback) revision.Verdict {
+	switch run := view.RunOf(s.Service, s.View.Tasks); {
 	case run.Complete:
 		return revision.Verdict{Outcome: revision.Completed}
 	case run.Failed():
 		return revision.Verdict{Outcome: revision.Failed, Reason: task.Describe(run.Failure)}
 	}
-	return revision.Verdict{Outcome: revision.RollingOut}
+	return broken.verdict()
 }
 
 // wantsNoTask reports whether a service has 0 replicas, or is global and has no node that takes its spec.
