@@ -283,11 +283,10 @@ func Overdue(t *api.Task, limit time.Duration) string {
 	if condition.Of(t).Unconfirmed && t.Status.Err == "" {
 		return text + ": it has not passed its probes again"
 	}
-	state, ports := condition.Of(t).Advisory, condition.Of(t).Ports
-	noPortOpen := ports != nil && !ports.Some
-	if state.Objects() && !noPortOpen && t.Status.Err == "" {
-		return fmt.Sprintf("after %s, %s", ShortDuration(limit), state.Text())
+	if LabelObjects(t) && t.Status.Err == "" {
+		return fmt.Sprintf("after %s, %s", ShortDuration(limit), condition.Of(t).Advisory.Text())
 	}
+	ports := condition.Of(t).Ports
 	if ports != nil && len(ports.Closed) > 0 && t.Status.Err == "" {
 		return fmt.Sprintf("it does not listen on port %d after %s", ports.Closed[0].Target, ShortDuration(limit))
 	}
@@ -295,6 +294,13 @@ func Overdue(t *api.Task, limit time.Duration) string {
 		text += ": " + detail
 	}
 	return text
+}
+
+// LabelObjects reports whether the health label of its image speaks against a task, and closed ports do not explain that.
+func LabelObjects(t *api.Task) bool {
+	c := condition.Of(t)
+	noPortOpen := c.Ports != nil && !c.Ports.Some
+	return c.Advisory.Objects() && !noPortOpen
 }
 
 // ShortDuration formats a duration without trailing zero units: 1m, not 1m0s.

@@ -14,6 +14,7 @@ import (
 	"satld/internal/model/reason"
 	"satld/internal/util/fault"
 	"satld/orchestrator"
+	"satld/orchestrator/task"
 )
 
 // ending is what the rules for a failed task look at.
@@ -123,11 +124,11 @@ func missedDeadline(in *Input, t *api.Task) *problem.Problem {
 		e = *recorded
 	}
 	var p *problem.Problem
-	switch state := condition.Of(t).Advisory; {
+	switch {
 	case e.Failing():
 		p = probeFailure(in, t, e).Add(problem.Seen.With(why))
-	case state.Lacks() && strings.HasSuffix(why.Text, state.Text()):
-		p = in.has(healthLabel(in, state), problem.Reworded.With(why))
+	case task.LabelObjects(t):
+		p = in.has(healthLabel(in, condition.Of(t).Advisory), problem.Reworded.With(why))
 	default:
 		p = in.has(problem.MissedDeadline.With(why)).Borrow(lastStep(in, t))
 	}

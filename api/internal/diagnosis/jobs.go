@@ -45,7 +45,11 @@ func jobFailure(in *Input, name string) *problem.Problem {
 	if in.Jobs[name] == nil {
 		return nil
 	}
-	job := examine(in.Jobs[name])
+	return quoteJob(in, examine(in.Jobs[name]))
+}
+
+// quoteJob is jobFailure for a job that has been examined.
+func quoteJob(in *Input, job *exam) *problem.Problem {
 	if job.problem == nil {
 		return nil
 	}
@@ -75,13 +79,15 @@ func awaitsJob(x *exam) *trouble {
 	if rollout.Phase != rolloutstate.AwaitingJob {
 		return nil
 	}
-	job := x.Jobs[rollout.Job]
-	if p := jobFailure(x.Input, rollout.Job); p != nil {
-		own := examine(job).d
-		mayPass := !own.State.Broken() || x.Now.Sub(loop.Later(own.Since, rollout.StartedAt)) < stepLimit
+	if x.Jobs[rollout.Job] == nil {
+		return stalled(x)
+	}
+	job := examine(x.Jobs[rollout.Job])
+	if p := quoteJob(x.Input, job); p != nil {
+		mayPass := !job.d.State.Broken() || x.Now.Sub(loop.Later(job.d.Since, rollout.StartedAt)) < stepLimit
 		return troubleWith(p.Since(rollout.StartedAt)).tentativeIf(mayPass)
 	}
-	if job != nil && slices.ContainsFunc(job.Tasks, func(t *api.Task) bool { return t.Status.State <= api.TaskStateRunning }) {
+	if slices.ContainsFunc(job.Tasks, func(t *api.Task) bool { return t.Status.State <= api.TaskStateRunning }) {
 		return noTrouble // the job has its own deadlines
 	}
 	return stalled(x)

@@ -31,7 +31,7 @@ func killedForMemory(in *Input, spec *api.TaskSpec, nodeShort bool) *problem.Pro
 	case limit == 0:
 		return in.has(problem.OutOfMemory)
 	}
-	p := in.has(problem.MemoryLimit.With(given{Bytes: limit, Most: in.undid.tooLittle}))
+	p := in.has(problem.MemoryLimit.With(given{Bytes: limit, Most: tooLittle(in)}))
 	probes, _ := healthcheck.Resolve(healthcheck.SpecOf(&api.Task{Spec: *spec})) // only an HTTP probe needs the endpoint
 	if slices.ContainsFunc(probes.All(), func(s healthcheck.Settings) bool { return s.Argv != nil }) {
 		p.Add(problem.ProbeNeedsMemory)
@@ -39,10 +39,20 @@ func killedForMemory(in *Input, spec *api.TaskSpec, nodeShort bool) *problem.Pro
 	return p
 }
 
+// tooLittle returns the highest memory limit at which a task has been killed, as in an update that was rolled back.
+func tooLittle(in *Input) (limit int64) {
+	for _, t := range in.Tasks {
+		if c := condition.Of(t); c.Cause == condition.OutOfMemory && !c.NodeShort {
+			limit = max(limit, limitsOf(&t.Spec).MemoryBytes)
+		}
+	}
+	return limit
+}
+
 // moreMemory returns the advice for a task that has lost a process for lack of memory.
 func moreMemory(in *Input) problem.Statement {
 	if limit := limitsOf(&in.Service.Spec.Task).MemoryBytes; limit > 0 {
-		return problem.RaiseMemory.With(given{Bytes: limit, Most: in.undid.tooLittle})
+		return problem.RaiseMemory.With(given{Bytes: limit, Most: tooLittle(in)})
 	}
 	return problem.AddMemory
 }

@@ -4,7 +4,6 @@ package diagnosis
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -48,18 +47,9 @@ func (in *Input) mayHaveUpgraded(d difference) bool {
 
 // undone is what is known about the revision that a service was rolled back from.
 type undone struct {
-	changed   difference
-	failed    bool
-	deployed  time.Time
-	tooLittle int64 // its memory limit, if it has failed at that
-}
-
-func undoneOf(restored *api.ServiceSpec, r revision.Revision) undone {
-	u := undone{changed: differenceOf(restored, r.Spec), failed: r.Outcome == revision.Failed, deployed: r.Created}
-	if res := r.Spec.Task.Resources; u.failed && res != nil && res.Limits != nil && strings.Contains(r.Reason, condition.TextOutOfMemory) {
-		u.tooLittle = res.Limits.MemoryBytes
-	}
-	return u
+	changed  difference
+	failed   bool
+	deployed time.Time
 }
 
 // readUndone returns the revision that a service was rolled back from, and its number, or 0.
@@ -70,7 +60,8 @@ func readUndone(tx store.ReadTx, svc *api.Service) (uint64, undone) {
 	history := revision.Read(tx, svc)
 	for i, r := range slices.Backward(history) {
 		if i > 0 && r.Returns != 0 {
-			return history[i-1].Number, undoneOf(r.Spec, history[i-1])
+			last := history[i-1]
+			return last.Number, undone{differenceOf(r.Spec, last.Spec), last.Outcome == revision.Failed, last.Created}
 		}
 	}
 	return 0, undone{}

@@ -9,7 +9,6 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/condition"
-	"satld/internal/model/revision"
 )
 
 func TestFailedRollbackNamesTheWayForward(t *testing.T) {
@@ -58,10 +57,11 @@ func TestFailedRevisionIsNotAdvisedAgain(t *testing.T) {
 	for tried, want := range map[int64]string{20: "--limit-memory 128M", 128: "--limit-memory 256M"} {
 		w := newWorld()
 		w.Service.Spec.Task.Resources = limited(10)
-		r := revision.Revision{Outcome: revision.Failed, Reason: "slot 1: " + condition.TextOutOfMemory, Spec: w.Service.Spec.Copy()}
-		r.Spec.Task.Resources = limited(tried)
+		killed := w.task(api.TaskStateFailed, 40, 35)
+		killed.Spec.Resources, killed.DesiredState = limited(tried), api.TaskStateShutdown
+		condition.Condition{Cause: condition.OutOfMemory}.Put(&killed.Status)
 		w.Service.UpdateStatus = &api.UpdateStatus{State: api.UpdateStatus_ROLLBACK_PAUSED, StartedAt: stamp(30)}
-		w.Undone, w.undid = 2, undoneOf(&w.Service.Spec, r)
+		w.Undone, w.undid = 2, undone{failed: true}
 		condition.Condition{Cause: condition.OutOfMemory}.Put(&w.task(api.TaskStateFailed, 20, 2).Status)
 		if got := Of(w.Input).Problem.Advice; !strings.Contains(got, want) || strings.Contains(got, "rollback") {
 			t.Errorf("after %dM: %s", tried, got)

@@ -104,7 +104,7 @@ func readServers(in *Input, tx store.ReadTx) (found []server) {
 		}
 		s := server{
 			key:     replica.Task{Stack: stack, Service: other.Spec.Annotations.Name, Key: labels[replica.LabelKey]}.FileKey(),
-			service: other, apart: !shareNetwork(in.Service, other),
+			service: other, apart: !inAnyNetworkOf(in.Service, other),
 		}
 		tasks := storepeek.TasksOf(tx, other.ID)
 		if i := slices.IndexFunc(tasks, in.serves); i >= 0 {
@@ -116,6 +116,7 @@ func readServers(in *Input, tx store.ReadTx) (found []server) {
 	return found
 }
 
-func shareNetwork(a, b *api.Service) bool {
+// inAnyNetworkOf counts the predefined networks too, unlike links.Neighbours.
+func inAnyNetworkOf(a, b *api.Service) bool {
 	return slices.ContainsFunc(a.Spec.Task.Networks, func(n *api.NetworkAttachmentConfig) bool { return objects.InNetwork(b, n.Target) })
 }

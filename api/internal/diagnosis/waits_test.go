@@ -143,7 +143,7 @@ func TestEachWaitEnds(t *testing.T) {
 		{"down published-port: published port 53/udp leads to 53/udp, where the task listens only over IPv6", satl.Updating, 30 * time.Second, func(w *world) {
 			closed(w.task(api.TaskStateRunning, 3, 0), condition.Ports{Closed: []condition.ClosedPort{{Proto: "udp", Published: 53, Target: 53, Bound: condition.IPv6Only}}})
 		}},
-		{"degraded published-port: published port 81 leads to 81, where the task listens only on its loopback", satl.Healthy, wrongAddressLimit, func(w *world) {
+		{"degraded published-port: published port 81 leads to 81, where the task listens only on its loopback", satl.Healthy, 30 * time.Second, func(w *world) {
 			closed(w.task(api.TaskStateRunning, 3, 0), condition.Ports{Some: true, Closed: []condition.ClosedPort{{Proto: "tcp", Published: 81, Target: 81, Bound: condition.Loopback}}})
 		}},
 	} {

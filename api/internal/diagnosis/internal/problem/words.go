@@ -28,8 +28,9 @@ func (p *Problem) words() words {
 		var advice remedy.Advice
 		for _, s := range part.statements {
 			x := speaker{Statement: s, problem: p, before: w.cause}
-			advice = advice.Then(x.advice())
-			if changes := x.changes(); len(changes) > 0 {
+			changes := x.changes()
+			advice = advice.Then(x.advice(changes))
+			if len(changes) > 0 {
 				w.key = cmp.Or(w.key, strings.Join(changes[0].Setting.Path(), "."))
 			}
 			if s.Deploy.Number != 0 {
@@ -80,9 +81,9 @@ type speaker struct {
 	before  string // the cause so far
 }
 
-func (x *speaker) advice() remedy.Advice {
+func (x *speaker) advice(changes []remedy.Change) remedy.Advice {
 	advice := remedy.Say(x.say(x.try))
-	if changes := x.changes(); len(changes) > 0 {
+	if len(changes) > 0 {
 		advice = x.problem.Service.Ask(advice.String(), changes...)
 	}
 	return advice.Then(remedy.Say(x.say(x.then)))
