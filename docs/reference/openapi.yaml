@@ -2094,6 +2094,9 @@ components:
         Summary:
           type: string
           description: 'one line: the cause of Problem, or else the progress'
+        Verdict:
+          $ref: '#/components/schemas/Verdict'
+          description: Verdict is that on its current revision. A manager sets it only for selected services.
         Version:
           type: integer
           format: int64
@@ -4065,6 +4068,17 @@ components:
         uid:
           type: integer
           format: int64
+    Verdict:
+      type: object
+      description: Verdict is what the leader concludes about the current revision of a service.
+      required: [Outcome]
+      properties:
+        BrokenAt:
+          type: string
+          format: date-time
+          description: BrokenAt is the last evidence that its tasks do not work, although they have had their chance, such as a second crash in a row. It is also set after the revision has completed.
+        Outcome:
+          $ref: '#/components/schemas/Outcome'
     Version:
       type: object
       description: 'Version is a version of a service''s spec: the current one, the previous one, or one that still has tasks or reports.'
