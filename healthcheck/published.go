@@ -68,10 +68,10 @@ func (spec Spec) WantsNoProbe() bool {
 }
 
 // NoProbeWarning returns the warning for a service that publishes ports and has no probe. published is
-// PublishedText's. With the zero rules it has the specification's words, which clients may know.
-func NoProbeWarning(service, published string, rules policy.Traffic) string {
+// PublishedText's. For a plain service it has the specification's words, which clients may know.
+func NoProbeWarning(service, published string, level policy.Level) string {
 	text := fmt.Sprintf("service %s publishes %s and has no healthcheck: ", service, published)
-	if rules.WatchesSockets {
+	if level == policy.Full {
 		return text + "a task that listens gets traffic, even if it hangs or answers with errors"
 	}
 	unit := "container"

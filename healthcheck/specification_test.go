@@ -126,8 +126,8 @@ var specification = []struct {
 		{says: "a failed load is repaired within 5 s", shownBy: "traffic TestDriftIsRepaired"},
 	}},
 	{"A published service with no probe at all is a warning", []statement{
-		{says: "at create and update, in Warnings and in the log, not a refusal", differs: "an update warns only if the warning is new", shownBy: "api/internal/apitest TestNoProbeWarning"},
-		{says: "in these words", differs: "only with the preset none; otherwise a task gets traffic once it listens", got: noProbeWarning, want: "service web publishes 8080->80/tcp and has no healthcheck: its tasks are published " +
+		{says: "at create and update, in Warnings and in the log, not a refusal", shownBy: "api/internal/apitest TestNoProbeWarning"},
+		{says: "in these words", got: noProbeWarning, want: "service web publishes 8080->80/tcp and has no healthcheck: its tasks are published " +
 			"as soon as the " + map[string]string{"freebsd": "jail", "linux": "container"}[platform.OS] + " starts, before the workload can answer, and stay published " +
 			"while a dead container keeps its share of the traffic"},
 	}},
@@ -222,7 +222,7 @@ func applied(*testing.T) string {
 }
 
 func noProbeWarning(*testing.T) string {
-	return healthcheck.NoProbeWarning("web", healthcheck.PublishedText([]healthcheck.PublishedPort{{Published: 8080, Target: 80}}), rules.Traffic{})
+	return healthcheck.NoProbeWarning("web", healthcheck.PublishedText([]healthcheck.PublishedPort{{Published: 8080, Target: 80}}), rules.SafeRollouts)
 }
 
 // policy resolves the healthcheck of a task whose image has another one.

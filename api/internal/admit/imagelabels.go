@@ -11,6 +11,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"satld/api/satl"
 	"satld/healthcheck"
 	"satld/internal/host/platform"
 	"satld/internal/model/advisory"
@@ -23,9 +24,18 @@ import (
 // jailAnnotation is the prefix of the labels in which the images of daemonless name their needs, as "required" or "true".
 const jailAnnotation = "org.freebsd.jail."
 
+// noProbeKind returns the kind of noProbeWarning. The specification has it at each update of a plain service, but
+// the deploy of a file updates all its services.
+func noProbeKind(spec *swarm.ServiceSpec) satl.WarningKind {
+	if policy.Of(spec.Labels).Level == policy.Full || spec.Labels[dockerlabel.Stack] != "" {
+		return satl.WarningLasting
+	}
+	return satl.WarningChange
+}
+
 // noProbeWarning warns about a service that publishes ports and has no probe. It suggests one if it can.
 func noProbeWarning(spec *swarm.ServiceSpec, published string, image v1.Config) remedy.Advice {
-	text := healthcheck.NoProbeWarning(spec.Name, published, policy.Of(spec.Labels).Traffic)
+	text := healthcheck.NoProbeWarning(spec.Name, published, policy.Of(spec.Labels).Level)
 	if hint := probeSpec(spec).InheritHint(image.Healthcheck); hint != "" {
 		return ask(spec, text+hint, remedy.ProbeInherit.On())
 	}

@@ -103,7 +103,8 @@ func admitHealth(spec *swarm.ServiceSpec, images Images) (Result, error) {
 	a.Probe = probe
 	a.Warnings = slices.Concat(
 		Say(satl.WarningLasting, spec.Name, probe.Warnings...),
-		advise(satl.WarningLasting, spec.Name, missing, unprobed),
+		advise(satl.WarningLasting, spec.Name, missing),
+		advise(noProbeKind(spec), spec.Name, unprobed),
 		Say(satl.WarningLasting, spec.Name, ofImage...),
 		specWarnings(spec, probe),
 	)

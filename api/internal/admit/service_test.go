@@ -233,10 +233,10 @@ func TestAdmitPublished(t *testing.T) {
 			5 * s, 3 * s, 4, "interval=5s timeout=3s", "*->53/udp,8080->80/tcp", ""},
 		{"no port", `{"Test":["CMD","x"]}`, `[]`, 0, 0, 0, "", "", ""},
 		{"no probe", `null`, `[{"TargetPort":80,"PublishedPort":8080}]`, 0, 0, 0, "", "8080->80/tcp",
-			healthcheck.NoProbeWarning("web", "8080->80/tcp", policy.Traffic{})},
+			healthcheck.NoProbeWarning("web", "8080->80/tcp", policy.Specification)},
 		{"turned off", `{"Test":["NONE"]}`, `[{"TargetPort":80,"PublishedPort":8080}]`, 0, 0, 0, "", "8080->80/tcp", ""},
 		{"inherit", `{"Test":[""]}`, `[{"TargetPort":80,"PublishedPort":8080}]`, 0, 0, 0, "", "8080->80/tcp",
-			healthcheck.NoProbeWarning("web", "8080->80/tcp", policy.Traffic{})},
+			healthcheck.NoProbeWarning("web", "8080->80/tcp", policy.Specification)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			spec := specOf(t, `{"Name":"web","EndpointSpec":{"Ports":`+c.ports+`},"TaskTemplate":{"ContainerSpec":{"Image":"bb:1","Healthcheck":`+c.health+`}}}`)

@@ -18,6 +18,8 @@ import (
 	engine "satld/api"
 	"satld/cluster/objects"
 	"satld/executor"
+	"satld/healthcheck"
+	"satld/internal/model/policy"
 	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
@@ -307,7 +309,7 @@ func TestNoProbeWarning(t *testing.T) {
 	var logged bytes.Buffer
 	f := newFixture(t, func(c *engine.Config) { c.Logger = slog.New(slog.NewTextHandler(&logged, nil)) })
 	const spec = `{"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"bb:1"}},"EndpointSpec":{"Ports":[{"Protocol":"tcp","TargetPort":80,"PublishedPort":8080}]}}`
-	const warning = "service web publishes 8080->80/tcp and has no healthcheck: a task that listens gets traffic, even if it hangs or answers with errors"
+	warning := healthcheck.NoProbeWarning("web", "8080->80/tcp", policy.Specification)
 	_, warnings := f.create(t, spec)
 	if len(warnings) != 1 || warnings[0] != warning {
 		t.Errorf("create: %q", warnings)
@@ -316,8 +318,8 @@ func TestNoProbeWarning(t *testing.T) {
 		t.Errorf("logged %d times: %s", n, &logged)
 	}
 	resp := into[swarm.ServiceUpdateResponse](t, f.must(t, 200, "POST", "/services/web/update?version=1", spec))
-	if len(resp.Warnings) != 0 {
-		t.Errorf("an update repeats %q", resp.Warnings)
+	if len(resp.Warnings) != 1 || resp.Warnings[0] != warning {
+		t.Errorf("update: %q", resp.Warnings)
 	}
 	// The warnings of a rollback are about the previous spec, not the one in the
 	// request.

@@ -169,7 +169,7 @@ func TestPublishedDefaults(t *testing.T) {
 		t.Errorf("healthcheck with an explicit interval is stored as %v", h)
 	}
 	_, stderr, err := d.Try("service", "create", "-d", "--name", "bare", "-p", fmt.Sprintf("%d:80", d.Port(2)), "app:1")
-	warning := fmt.Sprintf("service bare publishes %d->80/tcp and has no healthcheck: a task that listens gets traffic", d.Port(2))
+	warning := fmt.Sprintf("service bare publishes %d->80/tcp and has no healthcheck: its tasks are published as soon as", d.Port(2))
 	if err != nil || !strings.Contains(stderr, warning) {
 		t.Errorf("want warning %q, got %q (%v)", warning, stderr, err)
 	}
