@@ -130,7 +130,7 @@ type Diagnosis struct {
 	// Idle is set if it is healthy without a task.
 	Idle Idle `json:",omitempty"`
 	// OutageSince is set while a service that has served has no serving task, unless the user has stopped it. A minute later it is down.
-	// If tasks have served in between, but have failed within 30 s, it is when the first was lost.
+	// Tasks that fail soon after their start do not end it. Once two in a row have failed their probes, it stays set while the next is young.
 	OutageSince time.Time `json:",omitzero"`
 	// NextRun is when the schedule of a cron job starts it next. It is in the past while that run waits for the previous one.
 	NextRun time.Time `json:",omitzero"`
@@ -161,6 +161,9 @@ type Diagnosis struct {
 
 	Needs []string `json:",omitempty"` // the services that it requires or starts after
 }
+
+// Serves reports whether a task gets traffic, and is not known to be about to fail too.
+func (d Diagnosis) Serves() bool { return d.Serving > 0 && d.OutageSince.IsZero() }
 
 // ServingReplicas returns Serving, but at most Desired. During an update, a replica can have two tasks that serve.
 func (d Diagnosis) ServingReplicas() uint64 { return min(d.Serving, d.Desired) }

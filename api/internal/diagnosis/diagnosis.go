@@ -87,7 +87,9 @@ func (x *exam) allSlots() []slot { return slices.Concat(x.replicas, x.trials) }
 func (x *exam) count() {
 	d := &x.d
 	add := func(s slot) {
-		d.Serving += s.serving
+		if d.Serving += s.serving; s.relapse.last != nil {
+			return
+		}
 		if s.failingSince.IsZero() || s.task.Status.State != api.TaskStateRunning {
 			d.Stable += s.serving
 		}

@@ -78,7 +78,7 @@ func TestServingSuccessorIsDownOnlyInACrashLoop(t *testing.T) {
 	for causes, want := range map[[2]condition.Cause]satl.State{
 		{condition.Exited, condition.Unhealthy}:    satl.Degraded,
 		{condition.Unhealthy, condition.Exited}:    satl.Degraded,
-		{condition.Unhealthy, condition.Unhealthy}: satl.Degraded,
+		{condition.Unhealthy, condition.Unhealthy}: satl.Down,
 		{condition.Exited, condition.Exited}:       satl.Down,
 	} {
 		w := newWorld()

@@ -77,6 +77,9 @@ func Suspects(in Input) (tasks []*api.Task) {
 		if s.failed != nil && !s.failingSince.IsZero() {
 			tasks = append(tasks, s.failed)
 		}
+		if last := s.relapse.last; last != nil && last != t && last != s.failed {
+			tasks = append(tasks, last)
+		}
 		if t.Status.State == api.TaskStateStarting || t.Status.State == api.TaskStateRunning && (condition.Of(t).Unhealthy() || ignoresVerdict(t)) {
 			tasks = append(tasks, t)
 		}

@@ -20,8 +20,7 @@ import (
 // outageLimit is how long a service that has served may have no serving task. Then it is down, whatever it waits for.
 const outageLimit = time.Minute
 
-// briefReturn is how long a task must serve before it fails, to have ended an outage. The default probe needs 16 s to
-// find a task that hangs.
+// briefReturn is how long a task must serve before it crashes, to have ended an outage.
 const briefReturn = 30 * time.Second
 
 // recordedWithin is how soon the leader records a new outage, even in a large cluster.
@@ -31,13 +30,14 @@ const recordedWithin = 30 * time.Second
 func (x *exam) outageSince() time.Time {
 	in := x.Input
 	wanted := !x.d.Job && (x.d.Desired > 0 || x.lacking)
-	if x.d.Serving > 0 || !wanted || !hasServed(in) {
+	serves := slices.ContainsFunc(x.allSlots(), func(s slot) bool { return s.serving > 0 && s.relapse.last == nil })
+	if serves || !wanted || !hasServed(in) {
 		return time.Time{}
 	}
-	lost := cmp.Or(in.Served.Lost, resumedOutage(in), lastServed(in), in.Now)
+	lost := loop.Earliest(cmp.Or(in.Served.Lost, resumedOutage(in), lastServed(in), in.Now), x.relapsedSince())
 	since := lost
 	for _, t := range in.Tasks {
-		servedMeanwhile := created(t).After(lost) && passed(t) && task.EndedByItself(t) // between two passes
+		servedMeanwhile := created(t).After(lost) && passed(t) && task.EndedByItself(t) && !soonLost(in, t) // between two passes
 		if servedMeanwhile && (!failed(t) || task.Since(t).Sub(task.StartedAt(t)) >= briefReturn) {
 			since = loop.Later(since, task.Since(t))
 		}
@@ -49,9 +49,7 @@ func (x *exam) outageSince() time.Time {
 }
 
 // resumedOutage returns the start of the last outage if a task has failed just after its end, or else the zero time.
-//
-// For example, a lock makes each task hang soon after its first pass. The service loses its task at 0 s, has a new one
-// from 25 s, and loses that at 49 s. It is healthy in between, and down at 60 s. A stop on request resumes nothing.
+// A stop on request resumes nothing.
 func resumedOutage(in *Input) time.Time {
 	last := in.Served.Last
 	relapsed := func(t *api.Task) bool {

@@ -30,6 +30,8 @@ type slot struct {
 	serving   uint64    // 2 while a new task serves beside the old one
 	completed bool      // it ended as intended
 	onlyExits bool      // none of its last two failures was that of a probe
+	relapse   relapse
+
 	// failingSince is when the failures began from which it has not recovered, or zero.
 	failingSince time.Time
 	changed      time.Time // when any of its tasks last was
@@ -112,7 +114,7 @@ func (in *Input) slotOf(tasks []*api.Task) (s slot, ok bool) {
 	if i < 0 {
 		return slot{}, false
 	}
-	s.task = tasks[i]
+	s.task, s.relapse = tasks[i], relapseOf(in, tasks)
 	for _, t := range tasks {
 		if s.changed = loop.Later(s.changed, changed(t)); in.serves(t) {
 			s.serving++
@@ -179,7 +181,7 @@ func (s slot) loops(began, now time.Time) bool {
 }
 
 // doomed reports whether a slot's running task is in a crash loop, and has not clearly outlived its predecessor. A
-// task that was stopped for its health is no sign of such a loop, because its successor passes that same probe.
+// task that was stopped for its health is no sign of such a loop, because its successor passes that same probe: see relapse.
 func (s slot) doomed(now time.Time) bool {
 	const least = 10 * time.Second
 	return s.onlyExits && !s.failingSince.IsZero() && s.task.Status.State == api.TaskStateRunning &&

@@ -37,6 +37,7 @@ func troubleOf(in *Input, s slot, rollsOut bool) *trouble {
 		interruptedRun,
 		silentNode,
 		stoppedContainer,
+		relapsingSlot,
 		unhealthyTask,
 		withdrawnTask,
 		behindFailedJob,

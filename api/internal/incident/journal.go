@@ -86,7 +86,7 @@ func (j *journal) ongoing(k key, f satl.Finding) *entry {
 	}
 	at := loop.Later(f.Since, last.End)
 	recurs := at.Sub(last.End) < recurrence && last.hasCause(f)
-	crashesOn := slices.Contains(crashProblems, f.Problem) && j.stillCrashes(last, at)
+	crashesOn := slices.Contains(CrashProblems, f.Problem) && j.stillCrashes(last, at)
 	if !recurs && !crashesOn {
 		return j.add(k, at)
 	}
@@ -144,7 +144,7 @@ func (j *journal) advance(o observation) []Sighting {
 		d := services[k.Subject]
 		if at := j.endOf(k, d, o); !present[k] && !at.IsZero() {
 			j.edit(i).end(at)
-		} else if d != nil && d.Serving > 0 {
+		} else if d != nil && d.Serves() {
 			j.edit(i).Down.stop(j.now)
 		}
 	}
@@ -171,7 +171,7 @@ func (j *journal) recordSighting(s Sighting, d *satl.Diagnosis, o observation) *
 	if d != nil {
 		e.Stack, e.Job, e.Machine = d.Stack, d.Job, cmp.Or(LostNode(*d), e.Machine)
 	}
-	if s.Kind != satl.FindingDown || d != nil && d.Serving > 0 { // it may serve between its crashes
+	if s.Kind != satl.FindingDown || d != nil && d.Serves() { // it may serve between its crashes
 		return e
 	}
 	if stored := j.before[j.latest[e.key]]; stored != nil && stored.open() { // it was not down at the last pass

@@ -74,10 +74,10 @@ func (p pauses) after(tx store.ReadTx, d satl.Diagnosis, previous, now time.Time
 		p.Since = cmp.Or(p.Since, now)
 		p.Outages.stop(within(d.Since))
 		p.Idle.start(within(d.Since))
-	case d.Serving > 0 && p.Since.IsZero():
+	case d.Serves() && p.Since.IsZero():
 		record, _ := served.Of(tx, d.ID) // an earlier release may have watched it; the diagnosis has logged an error
 		p.Since = cmp.Or(record.First, now)
-	case d.Serving > 0 && (p.Idle.runs() || p.Outages.runs()):
+	case d.Serves() && (p.Idle.runs() || p.Outages.runs()):
 		back := within(runningSince(tx, d.ID, previous, now))
 		p.Idle.stop(back)
 		p.Outages.stop(back)

@@ -47,9 +47,9 @@ func Of(tx store.ReadTx, serviceID string) (Record, error) {
 // after returns the record that follows from a diagnosis. A new outage has begun after the previous pass.
 func (r Record) after(d satl.Diagnosis, previous, now time.Time) Record {
 	switch {
-	case d.Serving > 0 && !r.Lost.IsZero():
+	case d.Serves() && !r.Lost.IsZero():
 		return Record{First: cmp.Or(r.First, now), Last: Outage{r.Lost, now}}
-	case d.Serving > 0:
+	case d.Serves():
 		return Record{First: cmp.Or(r.First, now), Last: r.Last}
 	case d.OutageSince.IsZero(): // it was stopped, has completed, or has yet to serve
 		return Record{}

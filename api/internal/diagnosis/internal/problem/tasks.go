@@ -61,6 +61,7 @@ var (
 	BudgetSpent   = Statement{seen: "not restarted: its restart budget is exhausted ({text})"}
 	NotRestarted  = Statement{seen: "not restarted: its restart policy does not allow it"}
 	SuccessorRuns = Statement{seen: "its successor runs, and counts as stable after {limit}"}
+	MayRelapse    = Statement{seen: "its successor has passed the probe, but so did this task at first"}
 	ThenRestart   = Statement{try: "Then run {restart}, unless you change the service anyway."}
 )
 
