@@ -263,7 +263,7 @@ func missingProbe(x *exam) (all remarks) {
 	spec := healthcheck.SpecOf(&api.Task{Spec: x.Service.Spec.Task, Endpoint: x.Service.Endpoint})
 	if !x.d.Job && x.d.Desired > 0 && (x.firstRunning(unprobed) != nil || lacksProbe(spec)) {
 		advice := problem.AddAnyProbe.With(given{Replaces: probeCommandKeys(x.Input)})
-		if e := x.Service.Endpoint; e != nil && len(e.Ports) == 1 && e.Ports[0].Protocol == api.ProtocolTCP {
+		if e := x.Service.Endpoint; e != nil && len(e.Ports) == 1 && e.Ports[0].Protocol == api.ProtocolTCP && !slices.ContainsFunc(x.Tasks, task.HasClosedPort) {
 			advice = problem.ProbeItsPort.With(given{Port: uint16(e.Ports[0].TargetPort)})
 		}
 		all = append(all, x.has(problem.NoProbe, advice))

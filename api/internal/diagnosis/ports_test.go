@@ -4,6 +4,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -138,6 +139,18 @@ func TestOnlyAProxyExcusesAClosedPort(t *testing.T) {
 		s.Close()
 		if d := web.after(time.Hour); d.State != c.want {
 			t.Errorf("%s: it is %s: %s", name, d.State, d.Summary)
+		}
+	}
+}
+
+func TestNoAdviceProbesAClosedPort(t *testing.T) {
+	for ports, want := range map[*condition.Ports]bool{nil: true, {Closed: []condition.ClosedPort{to80}, Instead: []uint16{8000}}: false} {
+		w := newWorld()
+		w.container().Labels = nil
+		w.Service.Endpoint = &api.Endpoint{Ports: []*api.PortConfig{{PublishedPort: 8080, TargetPort: 80}}}
+		condition.Condition{Ports: ports}.Put(&w.task(api.TaskStateRunning, 3, 0).Status)
+		if notes := w.after(time.Hour).Notes; len(notes) != 1 || strings.Contains(notes[0].Advice, "--health-tcp 80") != want {
+			t.Errorf("with the ports %+v: %+v", ports, notes)
 		}
 	}
 }
