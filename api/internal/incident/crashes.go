@@ -25,8 +25,8 @@ import (
 // repeated is how often a service must have crashed and recovered for an alarm.
 const repeated = 3
 
-// crashProblems are the problems that a crash has.
-var crashProblems = []satl.ProblemKind{satl.Exits, satl.OutOfMemory, satl.ProbeFails}
+// CrashProblems are the problems that a crash has.
+var CrashProblems = []satl.ProblemKind{satl.Exits, satl.OutOfMemory, satl.ProbeFails}
 
 // crashes are the failed tasks of one service. They come from the store, because a task may be replaced between two passes.
 type crashes struct {

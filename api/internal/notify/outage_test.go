@@ -68,15 +68,15 @@ func (r *rig) deploy(name string, tasks ...*api.Task) {
 	})
 }
 
-func task(state api.TaskState) *api.Task {
+func taskIn(state api.TaskState) *api.Task {
 	return &api.Task{DesiredState: api.TaskStateRunning, Status: api.TaskStatus{State: state}}
 }
 
 // interrupt lets db serve, and then replaces its task by one that does not pass.
 func (r *rig) interrupt() {
-	r.deploy("db", task(api.TaskStateRunning))
+	r.deploy("db", taskIn(api.TaskStateRunning))
 	r.expect(time.Minute, "")
-	r.deploy("db", task(api.TaskStateStarting))
+	r.deploy("db", taskIn(api.TaskStateStarting))
 }
 
 const stillStarting = "no task serves yet: the new one is still starting"
@@ -85,12 +85,12 @@ func TestAlarmAfterAMinuteWithoutAServingTask(t *testing.T) {
 	withDiagnosis(t, func(r *rig) {
 		r.interrupt()
 		r.expect(30*time.Second, "")
-		r.start()                                   // a new leader
-		r.deploy("db", task(api.TaskStateStarting)) // a rollback
+		r.start()                                     // a new leader
+		r.deploy("db", taskIn(api.TaskStateStarting)) // a rollback
 		r.expect(29*time.Second, "")
 		r.expect(time.Second+period, "", satl.EventAlarm)
 		r.expect(9*time.Minute, "")
-		r.deploy("db", task(api.TaskStateRunning))
+		r.deploy("db", taskIn(api.TaskStateRunning))
 		r.expect(2*time.Minute, "", satl.EventRecovery)
 		r.expectIncidents("db was down, 10m0s: " + stillStarting)
 
@@ -107,24 +107,24 @@ func TestAlarmAfterAMinuteWithoutAServingTask(t *testing.T) {
 // Each new task passes, hangs after 8 s, and is found out 16 s later.
 func TestAlarmAlthoughNewTasksPassBriefly(t *testing.T) {
 	hung := func() *api.Task {
-		t := task(api.TaskStateRunning)
+		t := taskIn(api.TaskStateRunning)
 		condition.Condition{Health: condition.Failing}.Put(&t.Status)
 		return t
 	}
 	for _, recovers := range []bool{false, true} {
 		withDiagnosis(t, func(r *rig) {
-			r.deploy("web", task(api.TaskStateRunning))
+			r.deploy("web", taskIn(api.TaskStateRunning))
 			r.expect(time.Minute+time.Second, "")
 			r.deploy("web", hung())
 			r.expect(20*time.Second, "")
-			r.deploy("web", task(api.TaskStateRunning))
+			r.deploy("web", taskIn(api.TaskStateRunning))
 			if r.expect(24*time.Second, ""); recovers {
 				r.expect(10*time.Minute, "")
 				return
 			}
 			r.deploy("web", hung())
 			r.expect(10*time.Second, "")
-			r.deploy("web", task(api.TaskStateStarting))
+			r.deploy("web", taskIn(api.TaskStateStarting))
 			r.expect(6*time.Second+period, "", satl.EventAlarm)
 		})
 	}
@@ -142,7 +142,7 @@ func TestLongerDelayCountsFromTheStartOfTheOutage(t *testing.T) {
 func TestSlowStartsAndShortBreaksAreNoOutage(t *testing.T) {
 	withDiagnosis(t, func(r *rig) {
 		for range 2 { // the first deploy, and a start after a stop
-			r.deploy("db", task(api.TaskStateStarting))
+			r.deploy("db", taskIn(api.TaskStateStarting))
 			r.expect(10*time.Minute, "")
 			for range 2 {
 				r.interrupt()
@@ -158,7 +158,7 @@ func TestSlowStartsAndShortBreaksAreNoOutage(t *testing.T) {
 func TestNewClientWaitsForRecoveringDatabase(t *testing.T) {
 	withDiagnosis(t, func(r *rig) {
 		r.interrupt()
-		client := taskstate.With(task(api.TaskStateReady), func(s *taskstate.State) { s.Awaits = []string{"db"} })
+		client := taskstate.With(taskIn(api.TaskStateReady), func(s *taskstate.State) { s.Awaits = []string{"db"} })
 		client.DesiredState = api.TaskStateReady
 		r.deploy("web", client)
 		r.expect(10*time.Minute, "", satl.EventAlarm)
@@ -170,7 +170,7 @@ func TestSuccessiveOutagesShareAlarms(t *testing.T) {
 	withDiagnosis(t, func(r *rig) {
 		for _, state := range []api.TaskState{api.TaskStateRunning, api.TaskStateStarting} {
 			for i := range 10 {
-				r.deploy(fmt.Sprint("s", i), task(state))
+				r.deploy(fmt.Sprint("s", i), taskIn(state))
 				r.expect(period, "")
 			}
 		}

@@ -12,6 +12,7 @@ import (
 
 	"satld/api/satl"
 	"satld/internal/util/loop"
+	"satld/orchestrator/task"
 )
 
 const (
@@ -260,7 +261,14 @@ func (p *planner) unexplained(in thread, m member) bool {
 	return !m.Told && p.due(m.ref) && !p.muted(m.Subject) && !slices.ContainsFunc(in.Members, func(o member) bool { return slices.Contains(p.causes[m.Subject], o.ref) })
 }
 
-func (p *planner) due(r ref) bool { return p.tracks[r].present && p.tracks[r].lasted >= p.after }
+// due reports whether a finding has lasted for long enough. A service that serves again first gets the time to count as stable.
+func (p *planner) due(r ref) bool {
+	after := p.after
+	if r.Kind == satl.FindingDegraded && p.recovers[r.Subject] {
+		after += task.StableAfter
+	}
+	return p.tracks[r].present && p.tracks[r].lasted >= after
+}
 
 // outageDue reports whether a service has not served for long enough, including the time before it counted as down.
 // If many follow each other, the third waits, and takes the rest along.

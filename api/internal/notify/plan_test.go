@@ -38,6 +38,13 @@ func broken(from, to int, name string, state satl.State, needs ...string) spell 
 	})
 }
 
+// proving lets db serve with a task that is not stable yet.
+func proving(from, to int) spell {
+	return service(from, to, "db", func(d *satl.Diagnosis) {
+		d.State, d.Problem = satl.Degraded, &satl.Problem{Kind: satl.Exits, Cause: "crashes"}
+	})
+}
+
 // clients returns the outages of ten services, which begin and end step seconds apart.
 func clients(from, to, step int, needs ...string) (all []spell) {
 	for i := range 10 {
@@ -127,6 +134,8 @@ func TestPlan(t *testing.T) {
 	}{
 		"a short outage": {spells: []spell{broken(0, 55, "db", satl.Down)}},
 		"rare blips":     {spells: []spell{broken(0, 40, "db", satl.Down), broken(200, 240, "db", satl.Down)}},
+		"a short outage, and a task that proves itself": {spells: []spell{broken(0, 30, "db", satl.Down), proving(30, 90)}},
+		"a task that never does":                        {spells: []spell{broken(0, 30, "db", satl.Down), proving(30, ever)}, want: "120 alarm: db is degraded (1/1)"},
 		"an outage": {
 			spells: []spell{broken(0, 300, "db", satl.Down)},
 			want:   "60 alarm: db is down; 355 recovery: db has recovered",

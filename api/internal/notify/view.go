@@ -3,6 +3,7 @@
 package notify
 
 import (
+	"slices"
 	"time"
 
 	"github.com/docker/docker/api/types/swarm"
@@ -22,18 +23,19 @@ type ref struct {
 
 // view is what a status says to the planner.
 type view struct {
-	found   map[ref]satl.Finding   // whatever is down is also degraded
-	unsure  map[satl.Subject]bool  // on their way to a state: their findings neither last nor end
-	causes  map[satl.Subject][]ref // findings that would explain those of a service
-	current map[satl.Subject]string
-	serving map[satl.Subject]uint64    // tasks of the broken services
-	outages map[satl.Subject]time.Time // see satl.Diagnosis.OutageSince
+	found    map[ref]satl.Finding   // whatever is down is also degraded
+	unsure   map[satl.Subject]bool  // on their way to a state: their findings neither last nor end
+	causes   map[satl.Subject][]ref // findings that would explain those of a service
+	current  map[satl.Subject]string
+	serving  map[satl.Subject]uint64 // tasks of the broken services
+	recovers map[satl.Subject]bool
+	outages  map[satl.Subject]time.Time // see satl.Diagnosis.OutageSince
 }
 
 func newView() view {
 	return view{
 		found: map[ref]satl.Finding{}, unsure: map[satl.Subject]bool{}, causes: map[satl.Subject][]ref{},
-		current: map[satl.Subject]string{}, serving: map[satl.Subject]uint64{}, outages: map[satl.Subject]time.Time{},
+		current: map[satl.Subject]string{}, serving: map[satl.Subject]uint64{}, outages: map[satl.Subject]time.Time{}, recovers: map[satl.Subject]bool{},
 	}
 }
 
@@ -85,6 +87,7 @@ func (v view) addService(d satl.Diagnosis) {
 	if !d.State.Broken() {
 		return
 	}
+	v.recovers[subject] = recovers(d)
 	v.serving[subject] = d.Serving
 	if !d.OutageSince.IsZero() {
 		v.outages[subject] = d.OutageSince
@@ -95,6 +98,12 @@ func (v view) addService(d satl.Diagnosis) {
 	if node := incident.LostNode(d); node != "" {
 		v.causes[subject] = append(v.causes[subject], ref{incident.Node(node), satl.FindingDown})
 	}
+}
+
+// recovers reports whether all replicas of a service serve again after crashes, and it is degraded only until they count as stable.
+func recovers(d satl.Diagnosis) bool {
+	crashed := d.Problem != nil && slices.Contains(incident.CrashProblems, d.Problem.Kind)
+	return d.State == satl.Degraded && crashed && !d.Rollout.Active() && !d.Rollout.Paused() && d.Serving >= d.Desired && d.Stable < d.Desired
 }
 
 // ended returns the finding that reports the end of r.
