@@ -35,7 +35,7 @@ func (n *Notifier) Run(ctx context.Context) error {
 	managing.Run(ctx, n.Cluster, func(ctx context.Context) {
 		var loops sync.WaitGroup
 		s := n.newSender()
-		loops.Go(func() { n.repeat(ctx, s.pass) })
+		loops.Go(func() { n.repeat(ctx, s.pass, rolloutCompleted) })
 		loops.Go(func() { n.repeat(ctx, (&beater{Notifier: n}).pass) })
 		loops.Wait()
 		s.checkMark(s.mark.Close(time.Now()))
@@ -44,11 +44,16 @@ func (n *Notifier) Run(ctx context.Context) error {
 	return nil
 }
 
-// repeat calls pass after the pause that it returns, and when the settings change. A negative pause has no end.
-func (n *Notifier) repeat(ctx context.Context, pass func(context.Context, settings) time.Duration) {
+// rolloutCompleted is worth a pass at once, because the removal of its service may follow, and deletes the result.
+var rolloutCompleted = api.EventUpdateService{Checks: []api.ServiceCheckFunc{
+	func(_, s *api.Service) bool { return s.UpdateStatus != nil && s.UpdateStatus.CompletedAt != nil },
+}}
+
+// repeat calls pass after the pause that it returns, when the settings change, and after some other events. A negative pause has no end.
+func (n *Notifier) repeat(ctx context.Context, pass func(context.Context, settings) time.Duration, others ...api.Event) {
 	r, byID := &api.Resource{ID: settingsID}, []api.ResourceCheckFunc{api.ResourceCheckID}
-	changed, cancel := storewatch.Changes(n.Cluster.Store().WatchQueue(),
-		api.EventCreateResource{Resource: r, Checks: byID}, api.EventUpdateResource{Resource: r, Checks: byID}, api.EventDeleteResource{Resource: r, Checks: byID})
+	changed, cancel := storewatch.Changes(n.Cluster.Store().WatchQueue(), append(others,
+		api.EventCreateResource{Resource: r, Checks: byID}, api.EventUpdateResource{Resource: r, Checks: byID}, api.EventDeleteResource{Resource: r, Checks: byID})...)
 	defer cancel()
 	for ctx.Err() == nil {
 		s, err := n.settings()
