@@ -84,11 +84,17 @@ func (s Sight) readyAt() (at time.Time) {
 // third task starts slowly instead, the wait goes on.
 func (s Sight) staysBroken(since time.Time) bool {
 	d := s.Diagnosis
-	if d == nil || d.Problem == nil || d.Problem.Tentative || s.serves() || s.jobMayEnd() {
+	if d == nil || d.Problem == nil {
 		return false
 	}
 	waited := s.Now.Sub(since)
 	broken := d.Verdict != nil && d.Verdict.BrokenAt.Sub(since) >= Patience
+	if broken && s.Waits() { // for a broken service, perhaps through a migration that only waits too
+		return true
+	}
+	if d.Problem.Tentative || s.serves() || s.jobMayEnd() {
+		return false
+	}
 	if d.Rollout.Active() {
 		return broken
 	}

@@ -67,6 +67,8 @@ func TestGiveUpOnOneService(t *testing.T) {
 		"a wrong published port":              {downAt(60, satl.PortClosed, 60), nil, true},
 		"on one replica":                      {downAt(60, satl.PortClosed, 60), func(s *Sight) { degraded(s); s.Diagnosis.Serving, s.Diagnosis.Desired = 1, 2 }, true},
 		"no port is open yet":                 {downAt(75, satl.PortClosed), nil, false},
+		"it waits for a slow start":           {downAt(50, satl.Waiting), tentative, false},
+		"it waits for a broken one":           {downAt(11, satl.Waiting, 11), tentative, true},
 		"a wrong constraint":                  {downAt(10, satl.Constraint), nil, true},
 		"a stopping task holds its port":      {downAt(30, satl.Placement), nil, false},
 		"no room for some replicas":           {downAt(60, satl.Placement), degraded, true},
