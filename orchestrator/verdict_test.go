@@ -101,6 +101,17 @@ func TestFirstDeployThatRefusesItsClientsFails(t *testing.T) {
 	}
 }
 
+// Its rollout has nothing to protect, so that completes.
+func TestUpdateThatKeepsAWrongPortFails(t *testing.T) {
+	ports := &condition.Ports{Closed: []condition.ClosedPort{{Proto: "tcp", Published: 8080, Target: 80}}, Instead: []uint16{3000}}
+	withFirstDeploy(t, runsWith(condition.Condition{Ports: ports}), func(s *sim) {
+		time.Sleep(2 * time.Minute)
+		s.image("v2")
+		time.Sleep(2 * time.Minute)
+		s.expectRevisions("v1 failed, v2 failed", "v1")
+	})
+}
+
 func TestUnusedPortDoesNotFailAFirstDeploy(t *testing.T) {
 	ports := &condition.Ports{Closed: []condition.ClosedPort{{Proto: "tcp", Published: 2222, Target: 22}}, Some: true}
 	withFirstDeploy(t, runsWith(condition.Condition{Ports: ports}), func(s *sim) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/condition"
 	"satld/internal/model/revision"
 	"satld/internal/model/rolloutstate"
 	"satld/orchestrator/internal/cause"
@@ -122,7 +123,10 @@ func proceeding(s *snapshot.Snapshot, state rolloutstate.State) rolloutstate.Sta
 func complete(s *snapshot.Snapshot) intent.Write {
 	count := countFailures(s)
 	state := completedState(s, count.failed)
-	provesSpec := func(t *snapshot.Task) bool { return Worked(s, t) || t.State.Rollout.Proven() && !t.HasOlderSpec() }
+	provesSpec := func(t *snapshot.Task) bool {
+		misdirected := refuses(s, t) && condition.Of(t.Task).Ports.WrongTarget()
+		return !misdirected && (Worked(s, t) || t.State.Rollout.Proven() && !t.HasOlderSpec())
+	}
 	service, outcome, why := s.Service.Copy(), revision.Completed, ""
 	if s.Rollout.Config.TooMany(count.failed, count.total) {
 		// It went on only because its failure action is to continue.
