@@ -233,7 +233,9 @@ type Report struct {
 	NodeID string
 	Node   string
 	At     time.Time
-	Record json.RawMessage // the evidence from the task's node, a FailureRecord of the OpenAPI file
+	// Revision is the one that the task has failed in, or 0 if that is no longer kept. A rollback brings back the version of an earlier one.
+	Revision uint64          `json:",omitempty"`
+	Record   json.RawMessage // the evidence from the task's node, a FailureRecord of the OpenAPI file
 }
 
 // App is the health of an application. GET /satl/v1/apps returns a list of them, GET

@@ -2050,7 +2050,7 @@ components:
         OutageSince:
           type: string
           format: date-time
-          description: OutageSince is set while a service that has served has no serving task, unless the user has stopped it. A minute later it is down. If tasks have served in between, but have failed within 30 s, it is when the first was lost.
+          description: OutageSince is set while a service that has served has no serving task, unless the user has stopped it. A minute later it is down. Tasks that fail soon after their start do not end it. Once two in a row have failed their probes, it stays set while the next is young.
         Ports:
           type: array
           description: Ports are the published ones, such as "*:8080->80/tcp". Consecutive ones are joined into a range.
@@ -3192,6 +3192,10 @@ components:
         Record:
           $ref: '#/components/schemas/FailureRecord'
           description: the evidence from the task's node, a FailureRecord of the OpenAPI file
+        Revision:
+          type: integer
+          format: int64
+          description: Revision is the one that the task has failed in, or 0 if that is no longer kept. A rollback brings back the version of an earlier one.
         Slot:
           type: integer
           format: int64

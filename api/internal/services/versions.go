@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/moby/swarmkit/v2/api"
@@ -14,6 +15,7 @@ import (
 	"satld/api/satl"
 	"satld/cluster"
 	"satld/cluster/objects"
+	"satld/internal/model/revision"
 	"satld/orchestrator"
 )
 
@@ -38,15 +40,29 @@ func (h *Handler) versions(w http.ResponseWriter, r *http.Request) error {
 	}
 	versions := versionsOf(view, reports, shown.UpdateStatus)
 	for i, v := range versions {
+		if r := history.Having(v.Version - 1); r != nil {
+			versions[i].Revision = r.Number
+		}
+		for j, report := range v.Reports {
+			v.Reports[j].Revision = revisionAt(history, versions[i].Revision, report.At)
+		}
 		if v.Version == shown.Version.Index {
 			versions[i].Revision = history.Current().Number // a rollback has restored the version of an earlier one
-		} else if r := history.Having(v.Version - 1); r != nil {
-			versions[i].Revision = r.Number
 		}
 	}
 	return httpx.WriteJSON(w, http.StatusOK, &satl.Versions{
 		ID: view.Service.ID, Name: view.Service.Spec.Annotations.Name, Versions: versions, Revisions: h.renderRevisions(view.Service, history),
 	})
+}
+
+// revisionAt returns the last rollback to a revision before a time, or else that revision.
+func revisionAt(history revision.History, number uint64, at time.Time) uint64 {
+	for _, r := range slices.Backward(history) {
+		if number != 0 && r.Returns == number && r.Created.Before(at) {
+			return r.Number
+		}
+	}
+	return number
 }
 
 // versionsOf returns the versions of a service, newest first: those of its current

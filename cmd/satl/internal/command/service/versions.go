@@ -102,11 +102,11 @@ func printVersions(out io.Writer, v satl.Versions, full bool, now time.Time) err
 		}
 	}
 	for _, version := range v.Versions {
-		title := fmt.Sprint("revision ", version.Revision)
-		if version.Revision == 0 {
-			title = fmt.Sprint("version ", version.Version)
-		}
 		for _, r := range version.Reports {
+			title := fmt.Sprint("version ", version.Version)
+			if number := cmp.Or(r.Revision, version.Revision); number != 0 {
+				title = fmt.Sprint("revision ", number)
+			}
 			var record failedRecord
 			if err := json.Unmarshal(r.Record, &record); err != nil {
 				return fmt.Errorf("decode the report of task %s: %w", r.TaskID, err)
