@@ -112,6 +112,15 @@ func TestUpdateThatKeepsAWrongPortFails(t *testing.T) {
 	})
 }
 
+func TestPortThatClosesLaterDoesNotFailAFirstDeploy(t *testing.T) {
+	withFirstDeploy(t, good, func(s *sim) {
+		time.Sleep(time.Hour)
+		ports := &condition.Ports{Closed: []condition.ClosedPort{{Proto: "tcp", Published: 8080, Target: 80}}, Since: time.Now()}
+		s.reportCondition(s.serving()[0], condition.Condition{Ports: ports})
+		s.expectLasting(11*time.Minute, "v1 completed")
+	})
+}
+
 func TestUnusedPortDoesNotFailAFirstDeploy(t *testing.T) {
 	ports := &condition.Ports{Closed: []condition.ClosedPort{{Proto: "tcp", Published: 2222, Target: 22}}, Some: true}
 	withFirstDeploy(t, runsWith(condition.Condition{Ports: ports}), func(s *sim) {

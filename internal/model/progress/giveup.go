@@ -78,7 +78,7 @@ func (s Sight) readyAt() (at time.Time) {
 }
 
 // staysBroken reports whether a service is broken although it has had its chance since a time. The leader's verdict
-// says whether tasks work. For what no task has failed at, the wait ends when the status has named the cause for long enough.
+// says whether tasks work. If none has been able to try, the wait ends when the status has named the cause for long enough.
 //
 // With a restart delay of 5 s, a program that crashes at once fails at 0, 5 and 10 s, and the wait ends at 10 s. If its
 // third task starts slowly instead, the wait goes on.

@@ -55,10 +55,11 @@ type Revision struct {
 	Verdict
 	Returns uint64 `json:",omitempty"` // the revision that this one is a rollback to
 	Works   bool   `json:"-"`          // it is the current one, and each replica has served for the monitor time, or its run has completed
+	Lasted  bool   `json:",omitempty"` // a task of the service has run for longer than facts.BriefRun; unlike its tasks, this outlasts a stop
+
 	// BrokenAt is the last evidence that the tasks of the current revision do not work, although they have had their
 	// chance, or zero. Unlike the verdict, it also counts after the revision has completed.
 	BrokenAt time.Time `json:"-"`
-	Lasted   bool      `json:",omitempty"` // a task of the service has run for longer than facts.BriefRun; unlike its tasks, this outlasts a stop
 
 	// From is the first version of the service's spec that belongs to it, and Version the last.
 	From    uint64

@@ -49,6 +49,9 @@ func (q inquiry) of(s *snapshot.Snapshot) setback {
 	found, lasting := q.failures(s), ""
 	switch {
 	case s.Service.JobStatus != nil:
+		if !view.RunOf(s.Service, s.View.Tasks).Failed() { // it has attempts left
+			found = setback{}
+		}
 		lasting = q.awaitsBroken(s)
 	case s.Rollout.Active(): // it judges its tasks itself, and has a deadline for each other step
 		found, lasting = setback{}, stranded(s)

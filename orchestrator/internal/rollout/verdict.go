@@ -69,8 +69,11 @@ func judgeUnproven(s *snapshot.Snapshot, recorded revision.Revision, broken setb
 	return revision.Verdict{Outcome: revision.RollingOut}
 }
 
-// serves is Worked for a task that does not refuse its clients.
-func serves(s *snapshot.Snapshot, t *snapshot.Task) bool { return Worked(s, t) && !refuses(s, t) }
+// serves is Worked for a task that has not refused its clients from its start. A port that closes later is no fault of its deploy.
+func serves(s *snapshot.Snapshot, t *snapshot.Task) bool {
+	neverListened := refuses(s, t) && condition.Of(t.Task).Ports.Since.Sub(task.StartedAt(t.Task)) < task.StableAfter
+	return Worked(s, t) && !neverListened
+}
 
 func refuses(s *snapshot.Snapshot, t *snapshot.Task) bool {
 	return t.Runs() && task.HasClosedPort(t.Task) && task.Refuses(t.Task, s.Tx != nil && links.Fronted(s.Tx, s.Service))
@@ -95,7 +98,7 @@ func works(s *snapshot.Snapshot) bool {
 		if t.Role == snapshot.Ended {
 			return s.Migration && t.Completed() && endured(s, t)
 		}
-		return t.Live && endured(s, t)
+		return t.Live && endured(s, t) && !refuses(s, t)
 	}
 	var slots uint64
 	for _, sl := range s.Slots {
