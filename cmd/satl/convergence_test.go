@@ -74,7 +74,10 @@ func play(t *testing.T, scenes ...scene) *daemontest.Daemon {
 				d.Rollout = &satl.Rollout{State: now.update.State, Message: now.update.Message}
 			}
 			if now.problem != nil {
-				d.State, d.Verdict = satl.Down, &satl.Verdict{Outcome: satl.OutcomeFailed, BrokenAt: daemontest.Now.Add(time.Hour)}
+				d.State = satl.Down
+			}
+			if now.problem != nil && now.update == nil { // a rollout judges its tasks itself
+				d.Verdict = &satl.Verdict{Outcome: satl.OutcomeFailed, BrokenAt: daemontest.Now.Add(time.Hour)}
 			}
 			_ = reply.Encode(daemontest.StatusOf(0, d))
 		default:
