@@ -9,6 +9,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
+	"satld/internal/model/depends"
+	"satld/internal/model/dockerlabel"
 	"satld/internal/util/loop"
 )
 
@@ -27,7 +29,10 @@ const longestWait = 10 * time.Minute
 func GiveUp(services []*Service, needed []satl.Diagnosis) bool {
 	hopeless := Hopeless(services, needed)
 	for _, s := range hopeless {
-		s.Outcome = Outcome{Result: satl.ResultFailed, Text: "it is " + string(s.Seen.Diagnosis.State)}
+		s.Outcome = Outcome{Result: satl.ResultFailed, Text: "it cannot start"}
+		if state := s.Seen.Diagnosis.State; state.Broken() {
+			s.Text = "it is " + string(state)
+		}
 	}
 	return len(hopeless) > 0
 }
@@ -37,27 +42,51 @@ func Hopeless(services []*Service, needed []satl.Diagnosis) (hopeless []*Service
 	if slices.ContainsFunc(needed, mayBeStarting) {
 		return nil
 	}
-	var othersReady time.Time
+	var neededReady time.Time
 	for _, d := range needed {
 		if d.State.Settled() {
-			othersReady = loop.Later(othersReady, d.Since)
-		}
-	}
-	for _, s := range services {
-		if s.Result.Succeeded() {
-			othersReady = loop.Later(othersReady, s.Seen.readyAt())
+			neededReady = loop.Later(neededReady, d.Since)
 		}
 	}
 	for _, s := range services {
 		switch {
 		case !s.Pending(), s.Held:
-		case s.Seen.staysBroken(loop.Later(othersReady, s.Seen.Now.Add(-s.Seen.Waited))):
+		case s.Seen.waitsInVain(), s.Seen.staysBroken(loop.Later(neededReady, s.chanceSince(services))):
 			hopeless = append(hopeless, s)
 		default:
 			return nil
 		}
 	}
 	return hopeless
+}
+
+// chanceSince returns since when a service has had all that it may need from its deploy. It cannot need one that depends on it.
+func (s *Service) chanceSince(all []*Service) time.Time {
+	since := s.Seen.Now.Add(-s.Seen.Waited)
+	for _, o := range all {
+		if o.Result.Succeeded() && !o.Seen.dependsOn(s.Name) {
+			since = loop.Later(since, o.Seen.readyAt())
+		}
+	}
+	return since
+}
+
+func (s Sight) dependsOn(service string) bool {
+	labels := s.labels()
+	return slices.ContainsFunc(depends.Names(labels), func(name string) bool {
+		return name == service || labels[dockerlabel.Stack]+"_"+name == service
+	})
+}
+
+// waitsInVain reports whether a service waits for a broken one, perhaps through a migration that only waits too.
+func (s Sight) waitsInVain() bool {
+	return s.Waits() && s.brokenAfter(s.Now.Add(-s.Waited))
+}
+
+// brokenAfter reports whether the leader has found the service broken, well after a time.
+func (s Sight) brokenAfter(since time.Time) bool {
+	v := s.Diagnosis.Verdict
+	return v != nil && v.BrokenAt.Sub(since) >= Patience
 }
 
 func mayBeStarting(d satl.Diagnosis) bool {
@@ -84,17 +113,10 @@ func (s Sight) readyAt() (at time.Time) {
 // third task starts slowly instead, the wait goes on.
 func (s Sight) staysBroken(since time.Time) bool {
 	d := s.Diagnosis
-	if d == nil || d.Problem == nil {
+	if d == nil || d.Problem == nil || d.Problem.Tentative || s.serves() || s.jobMayEnd() {
 		return false
 	}
-	waited := s.Now.Sub(since)
-	broken := d.Verdict != nil && d.Verdict.BrokenAt.Sub(since) >= Patience
-	if broken && s.Waits() { // for a broken service, perhaps through a migration that only waits too
-		return true
-	}
-	if d.Problem.Tentative || s.serves() || s.jobMayEnd() {
-		return false
-	}
+	waited, broken := s.Now.Sub(since), s.brokenAfter(since)
 	if d.Rollout.Active() {
 		return broken
 	}

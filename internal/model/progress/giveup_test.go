@@ -9,6 +9,8 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/satl"
+	"satld/internal/model/depends"
+	"satld/internal/model/dockerlabel"
 )
 
 // second returns a time of a deploy that began at second 0.
@@ -92,6 +94,8 @@ func TestGiveUpOnOneService(t *testing.T) {
 func TestGiveUpWaitsForOthers(t *testing.T) {
 	starting := downAt(100, satl.ProbeFails)
 	starting.Seen.Diagnosis.Problem.Tentative = true
+	client := servingSince(0)
+	client.Seen.Service.Spec.Annotations.Labels = map[string]string{dockerlabel.Stack: "shop", depends.LabelAfter: "web"}
 	held := &Service{Outcome: Outcome{Result: satl.ResultPending, Held: true}}
 	for name, c := range map[string]struct {
 		other  *Service
@@ -102,6 +106,7 @@ func TestGiveUpWaitsForOthers(t *testing.T) {
 		"it has just become ready":      {other: servingSince(50, "CMD", "true")},
 		"it has been ready for long":    {other: servingSince(20, "CMD", "true"), want: true},
 		"it may be slow, with no probe": {other: servingSince(0)},
+		"but depends on the broken one": {other: client, want: true},
 		"it has run for long":           {other: servingSince(-3600), want: true},
 		"it is broken too":              {other: downAt(100, satl.Exits, 100), want: true},
 		"it waits for the broken one":   {other: downAt(100, satl.Waiting), want: true},
@@ -112,7 +117,7 @@ func TestGiveUpWaitsForOthers(t *testing.T) {
 		"one outside is broken":         {other: held, needed: []satl.Diagnosis{{State: satl.Down, Problem: &satl.Problem{}}}, want: true},
 	} {
 		web := downAt(100, satl.Exits, 100)
-		web.Seen.Tasks[0].Meta.CreatedAt = stampOf(second(40))
+		web.Name, web.Seen.Tasks[0].Meta.CreatedAt = "shop_web", stampOf(second(40))
 		if got := GiveUp([]*Service{web, c.other}, c.needed); got != c.want || web.Pending() == c.want || !held.Pending() {
 			t.Errorf("%s: gives up: %t, with %+v", name, got, web.Outcome)
 		}
