@@ -159,7 +159,11 @@ func (j *journal) recordSighting(s Sighting, d *satl.Diagnosis, o observation) *
 	if s.Since.IsZero() || s.Since.After(j.now) {
 		s.Since = j.now
 	}
-	if d != nil { // some diagnoses only know when the task started
+	// A task that has hung again has served nobody while it seemed healthy.
+	hung := d != nil && d.State == satl.Down && !d.OutageSince.IsZero() && s.Problem == satl.ProbeFails && d.OutageSince.Before(o.healthy[d.ID])
+	if hung {
+		s.Since = d.OutageSince
+	} else if d != nil { // some diagnoses only know when the task started
 		s.Since = loop.Later(s.Since, o.healthy[d.ID])
 	}
 	e := j.ongoing(key{s.Subject, s.topic}, s.Finding)
@@ -177,7 +181,7 @@ func (j *journal) recordSighting(s Sighting, d *satl.Diagnosis, o observation) *
 	if stored := j.before[j.latest[e.key]]; stored != nil && stored.open() { // it was not down at the last pass
 		s.Since = loop.Later(s.Since, o.lastUp(d))
 	}
-	if n := len(e.Down.Spans); n > 0 && s.Since.Before(e.Down.Spans[n-1].End) { // the outage has resumed, and its start is counted
+	if n := len(e.Down.Spans); n > 0 && s.Since.Before(e.Down.Spans[n-1].End) && !hung { // the outage has resumed, and its start is counted
 		s.Since = loop.Later(e.Down.Spans[n-1].End, o.previous)
 	}
 	e.Down.start(loop.Later(s.Since, e.Active.Since))

@@ -5,6 +5,7 @@ package notify
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -126,6 +127,10 @@ func TestAlarmAlthoughNewTasksPassBriefly(t *testing.T) {
 			r.expect(10*time.Second, "")
 			r.deploy("web", taskIn(api.TaskStateStarting))
 			r.expect(6*time.Second+period, "", satl.EventAlarm)
+			list, err := r.n.Incidents(r.t.Context(), time.Time{}, nil)
+			if err != nil || !slices.ContainsFunc(list.Incidents, func(in satl.Incident) bool { return in.Downtime >= time.Minute }) {
+				t.Errorf("no incident counts the whole outage: %+v, %v", list.Incidents, err)
+			}
 		})
 	}
 }
