@@ -34,6 +34,9 @@ func relapseOf(in *Input, tasks []*api.Task) (r relapse) {
 	if first < 0 || first > 1 || first == 1 && failed(tasks[0]) {
 		return relapse{}
 	}
+	if slices.ContainsFunc(tasks[first:], in.serves) { // as the old task does in an update that continues
+		return relapse{}
+	}
 	for i := first; i+1 < len(tasks) && soonLost(in, tasks[i]) && failedAfterPass(tasks[i+1]) && !in.outdated(tasks[i+1]); i++ {
 		r = relapse{tasks[first], lostAt(in, tasks[i+1])}
 	}

@@ -47,6 +47,12 @@ func TestOutageLastsWhileNewTasksHang(t *testing.T) {
 			w.Service.SpecVersion, w.container().Image = &api.Version{Index: 9}, "web:2"
 			w.task(api.TaskStateRunning, 20, 14)
 		}, 0},
+		"an older task serves": {func(w *world) {
+			w.task(api.TaskStateRunning, 9000, 8990)
+			w.hung(76, 32)
+			w.hung(48, 4)
+			w.task(api.TaskStateRunning, 20, 14)
+		}, 0},
 		"another replica serves": {func(w *world) { w.hung(8000, 32); w.hung(48, 4); w.task(api.TaskStateRunning, 20, 14); w.second() }, 0},
 	} {
 		w := newWorld()
