@@ -194,12 +194,14 @@ func TestFailureOfTheOnlyChangeLeavesNoMixture(t *testing.T) {
 func TestFailureThatOnlyTheClientSees(t *testing.T) {
 	s := newShop(t)
 	s.deploy(stacks.Step{Deploy: "a"}, "web:2 worker:2")
-	s.setPorts("web", &condition.Ports{})
+	s.setPorts("web", closedPort)
 	s.must(s.send(stacks.Step{Deploy: "a", After: "a", Failed: []string{"web"}}, nil))
 	s.expect("web:2 worker:2", "2 failed: [worker] without [web]")
 	s.deploy(stacks.Step{}, "web:2 worker:2")
 	s.expect("web:2 worker:2", "2 completed")
 }
+
+var closedPort = &condition.Ports{Closed: []condition.ClosedPort{{Proto: "tcp", Published: 8080, Target: 80}}}
 
 // setPorts gives the task of a service closed ports, or with nil open ones.
 func (s shop) setPorts(name string, closed *condition.Ports) {
@@ -215,7 +217,7 @@ func (s shop) setPorts(name string, closed *condition.Ports) {
 func TestRecoveryOutlastsTheNextOutage(t *testing.T) {
 	s := newShop(t)
 	s.deploy(stacks.Step{Deploy: "a"}, "web:2 worker:2")
-	s.setPorts("web", &condition.Ports{})
+	s.setPorts("web", closedPort)
 	s.must(s.send(stacks.Step{Deploy: "a", After: "a", Failed: []string{"web"}}, nil))
 	save := func(want int) {
 		t.Helper()
@@ -234,7 +236,7 @@ func TestRecoveryOutlastsTheNextOutage(t *testing.T) {
 	s.setPorts("web", nil)
 	save(1)
 	save(0)
-	s.setPorts("web", &condition.Ports{})
+	s.setPorts("web", closedPort)
 	s.expect("web:2 worker:2", "2 completed")
 }
 
