@@ -46,17 +46,18 @@ type inquiry struct {
 }
 
 func (q inquiry) of(s *snapshot.Snapshot) setback {
-	found, lasting := q.failures(s), ""
+	var found setback
+	var lasting string
 	switch {
 	case s.Service.JobStatus != nil:
-		if !view.RunOf(s.Service, s.View.Tasks).Failed() { // it has attempts left
-			found = setback{}
+		if view.RunOf(s.Service, s.View.Tasks).Failed() { // or else it has attempts left
+			found = q.failures(s)
 		}
 		lasting = q.awaitsBroken(s)
 	case s.Rollout.Active(): // it judges its tasks itself, and has a deadline for each other step
-		found, lasting = setback{}, stranded(s)
+		lasting = stranded(s)
 	default:
-		lasting = cmp.Or(overdue(s), closedPort(s), q.awaitsBroken(s))
+		found, lasting = q.failures(s), cmp.Or(overdue(s), closedPort(s), q.awaitsBroken(s))
 	}
 	if lasting != "" {
 		return setback{cmp.Or(found.why, lasting), s.Now}

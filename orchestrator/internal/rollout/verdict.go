@@ -12,7 +12,6 @@ import (
 	"satld/orchestrator/internal/intent"
 	"satld/orchestrator/internal/snapshot"
 	"satld/orchestrator/internal/view"
-	"satld/orchestrator/links"
 	"satld/orchestrator/task"
 )
 
@@ -76,7 +75,7 @@ func serves(s *snapshot.Snapshot, t *snapshot.Task) bool {
 }
 
 func refuses(s *snapshot.Snapshot, t *snapshot.Task) bool {
-	return t.Runs() && task.HasClosedPort(t.Task) && task.Refuses(t.Task, s.Tx != nil && links.Fronted(s.Tx, s.Service))
+	return t.Runs() && task.HasClosedPort(t.Task) && task.Refuses(t.Task, s.Fronted())
 }
 
 // endured reports whether a task proves the service's spec. One that keeps crashing serves for a moment too.

@@ -19,6 +19,7 @@ import (
 	"satld/orchestrator/internal/placement"
 	"satld/orchestrator/internal/specs"
 	"satld/orchestrator/internal/view"
+	"satld/orchestrator/links"
 )
 
 // Snapshot is a service at a point in time: its view, and what follows from it. It never changes.
@@ -56,6 +57,8 @@ type Snapshot struct {
 	ProbeFit func() policy.Fit
 	// InWaves reports whether the rollout has proven its release, so that further tasks need no window. See pace.go.
 	InWaves func() bool
+	// Fronted is links.Fronted, which reads all services.
+	Fronted func() bool
 	// lasted reports whether a task of the service has run for longer than facts.BriefRun.
 	lasted func() bool
 	// replicaNumbers returns the numbers of the replica.IDs, by slot.
@@ -92,6 +95,7 @@ func New(v view.View, now time.Time) *Snapshot {
 	s.Progress, s.Relied, s.Quorum = sync.OnceValue(s.findProgress), sync.OnceValues(s.findRelied), sync.OnceValue(s.findQuorum)
 	s.ProbeFit, s.lastArrival = sync.OnceValue(s.findProbeFit), sync.OnceValue(s.findLastArrival)
 	s.InWaves, s.replicaNumbers = sync.OnceValue(s.findInWaves), sync.OnceValue(s.findReplicaNumbers)
+	s.Fronted = sync.OnceValue(func() bool { return s.Tx != nil && links.Fronted(s.Tx, s.Service) })
 	s.lasted = sync.OnceValue(func() bool { return revision.Read(s.Tx, s.Service).Current().Lasted })
 
 	// Roles depend on the rollout, and the choice of surplus slots depends on roles.
