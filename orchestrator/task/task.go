@@ -155,12 +155,14 @@ func FailingSince(t *api.Task) time.Time {
 		}
 		return CreatedAt(t)
 	}
-	hadRecovered := Served(t) && Since(t).Sub(StartedAt(t)) >= StableAfter
-	if hadRecovered {
+	if WasStable(t) {
 		return Since(t)
 	}
 	return began
 }
+
+// WasStable reports whether a task that has ended had served for long enough to end a series of failures.
+func WasStable(t *api.Task) bool { return Served(t) && Since(t).Sub(StartedAt(t)) >= StableAfter }
 
 // RestartsCompleted reports whether a task's policy replaces it even after exit code 0.
 func RestartsCompleted(t *api.Task) bool { return restart.PolicyOf(t).Allows(true) }

@@ -96,7 +96,7 @@ func sharedPorts(x *exam) (all remarks) {
 func unusedPort(x *exam) remarks {
 	for _, s := range x.allSlots() {
 		r := condition.Of(s.task).Ports
-		if r != nil && len(r.Closed) > 0 && s.serving > 0 && !traits.TaskLifetime(s.task).IsJob() && !task.ClosedPortsMatter(s.task, x.fronted) {
+		if task.HasClosedPort(s.task) && s.serving > 0 && !traits.TaskLifetime(s.task).IsJob() && !task.ClosedPortsMatter(s.task, x.fronted) {
 			f := given{Closed: r.Closed[0], Ports: r.Instead}
 			if x.fronted && len(r.Instead) > 0 {
 				return remarks{x.has(problem.PortUnusedBehindProxy.With(f))}

@@ -72,7 +72,7 @@ func (q inquiry) failures(s *snapshot.Snapshot) (found setback) {
 		if !task.EndedByItself(t.Task) || t.Completed() || t.HasOlderSpec() || t.Excused() {
 			return false
 		}
-		recovered := s.Service.JobStatus == nil && task.Served(t.Task) && task.Since(t.Task).Sub(task.StartedAt(t.Task)) >= task.StableAfter
+		recovered := s.Service.JobStatus == nil && task.WasStable(t.Task)
 		hadItsChance := t.Tally().Count > 0 && !recovered || condition.Of(t.Task).Cause == condition.Unhealthy
 		return t.State.Restart.Final() || hadItsChance && !task.Since(t.Task).Before(q.from)
 	})
