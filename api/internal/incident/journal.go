@@ -159,7 +159,7 @@ func (j *journal) recordSighting(s Sighting, d *satl.Diagnosis, o observation) *
 	if s.Since.IsZero() || s.Since.After(j.now) {
 		s.Since = j.now
 	}
-	// A task that has hung again has served nobody while it seemed healthy.
+	// If the new task hangs too, the time in which the service seemed healthy counts as downtime.
 	hung := d != nil && d.State == satl.Down && !d.OutageSince.IsZero() && s.Problem == satl.ProbeFails && d.OutageSince.Before(o.healthy[d.ID])
 	if hung {
 		s.Since = d.OutageSince

@@ -65,8 +65,8 @@ func (q inquiry) of(s *snapshot.Snapshot) setback {
 	return found
 }
 
-// failures returns the tasks that have ended for good, have failed their probe, or have failed after another one.
-// Many a program fails only at its first start. So a setback never begins in the middle of a start that may succeed.
+// failures returns the setback that failed tasks cause. Many programs fail only at their first start, so a first crash
+// does not count. A second one does, and so does a failed probe, or a task that gets no successor.
 func (q inquiry) failures(s *snapshot.Snapshot) (found setback) {
 	failed := s.Tasks.Only(func(t *snapshot.Task) bool {
 		if !task.EndedByItself(t.Task) || t.Completed() || t.HasOlderSpec() || t.Excused() {
