@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"satld/internal/host/unixsock"
 	"satld/internal/util/loop"
 )
 
@@ -60,7 +61,7 @@ func (c *Client) call(ctx context.Context, req request, files ...*os.File) (*con
 	if why != nil && !always {
 		return nil, response{}, fmt.Errorf("ask the shim for %s: %w", req.Op, why)
 	}
-	nc, err := dial(ctx, string(c.dir), c.generation.socketName())
+	nc, err := unixsock.Dial(ctx, string(c.dir), c.generation.socketName())
 	if errors.Is(err, syscall.EAGAIN) { // the shim's queue of connections is full
 		return nil, response{}, fmt.Errorf("ask the shim for %s: %w: %w", req.Op, notResponding(0), err)
 	}

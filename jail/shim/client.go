@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"satld/internal/host/unixsock"
 	"satld/internal/util/loop"
 	"satld/jail/syslog"
 )
@@ -45,12 +46,12 @@ func (c *Client) Hello(ctx context.Context) (pid, containers int, err error) {
 
 // peer returns the shim's pid without a request, or 0 if it is unknown.
 func (c *Client) peer() int {
-	cn, err := dial(context.Background(), string(c.dir), c.generation.socketName())
+	cn, err := unixsock.Dial(context.Background(), string(c.dir), c.generation.socketName())
 	if err != nil {
 		return 0
 	}
 	defer cn.Close()
-	return peerPid(cn)
+	return unixsock.PeerPid(cn)
 }
 
 // Create creates a container and returns its first process's pid.

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"satld/internal/host/unixsock"
 )
 
 // Console is a socket on which a runtime sends the master of the terminal that it creates for
@@ -26,11 +28,11 @@ type Console struct {
 func ListenConsole(dir string) (*Console, error) {
 	const name = "console.sock"
 	os.Remove(dir + "/" + name)
-	f, path, err := short(dir, name)
+	f, path, err := unixsock.Short(dir, name)
 	if err != nil {
 		return nil, err
 	}
-	l, err := listen(dir, name)
+	l, err := unixsock.Listen(dir, name)
 	if err != nil {
 		f.Close()
 		return nil, fmt.Errorf("listen for the console: %w", err)

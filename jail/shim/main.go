@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"satld/internal/host/unixsock"
 	"satld/jail/reap"
 )
 
@@ -110,7 +111,7 @@ func run(ctx context.Context, dir Dir, g Generation, guest, ports Guest, ready f
 func listenPrivately(dir Dir, g Generation) (net.Listener, error) {
 	os.Remove(dirFile(dir, g.socketName()))
 	defer unix.Umask(unix.Umask(0o177))
-	l, err := listen(string(dir), g.socketName())
+	l, err := unixsock.Listen(string(dir), g.socketName())
 	if err != nil {
 		return nil, err
 	}

@@ -12,12 +12,13 @@ import (
 	"testing"
 	"time"
 
+	"satld/internal/host/unixsock"
 	"satld/internal/util/loop"
 )
 
 func (h *host) dial() net.Conn {
 	h.t.Helper()
-	cn, err := dial(h.ctx, string(h.dir), h.generation.socketName())
+	cn, err := unixsock.Dial(h.ctx, string(h.dir), h.generation.socketName())
 	if err != nil {
 		h.t.Fatal(err)
 	}

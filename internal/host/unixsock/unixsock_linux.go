@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package shim
+package unixsock
 
 import (
 	"context"
@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// short returns a path to name in dir that fits into a socket address (108 bytes), however
+// Short returns a path to name in dir that fits into a socket address (108 bytes), however
 // long the path of dir is. All processes can use it until the file is closed.
-func short(dir, name string) (*os.File, string, error) {
+func Short(dir, name string) (*os.File, string, error) {
 	fd, err := unix.Open(dir, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, "", &os.PathError{Op: "open", Path: dir, Err: err}
@@ -21,9 +21,9 @@ func short(dir, name string) (*os.File, string, error) {
 	return os.NewFile(uintptr(fd), dir), fmt.Sprintf("/proc/%d/fd/%d/%s", os.Getpid(), fd, name), nil
 }
 
-// listen listens on the socket name in dir.
-func listen(dir, name string) (*net.UnixListener, error) {
-	f, path, err := short(dir, name)
+// Listen listens on the socket name in dir.
+func Listen(dir, name string) (*net.UnixListener, error) {
+	f, path, err := Short(dir, name)
 	if err != nil {
 		return nil, err
 	}
@@ -31,9 +31,9 @@ func listen(dir, name string) (*net.UnixListener, error) {
 	return net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
 }
 
-// dial connects to the socket name in dir.
-func dial(ctx context.Context, dir, name string) (*net.UnixConn, error) {
-	f, path, err := short(dir, name)
+// Dial connects to the socket name in dir.
+func Dial(ctx context.Context, dir, name string) (*net.UnixConn, error) {
+	f, path, err := Short(dir, name)
 	if err != nil {
 		return nil, err
 	}
@@ -45,10 +45,14 @@ func dial(ctx context.Context, dir, name string) (*net.UnixConn, error) {
 	return cn.(*net.UnixConn), nil
 }
 
-// peerPid returns the pid of the listening process, or 0 if it is unknown.
-func peerPid(c *net.UnixConn) (pid int) {
-	_ = withDescriptor(c, func(fd int) {
-		if cred, err := unix.GetsockoptUcred(fd, unix.SOL_SOCKET, unix.SO_PEERCRED); err == nil {
+// PeerPid returns the pid of the listening process, or 0 if it is unknown.
+func PeerPid(c *net.UnixConn) (pid int) {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return 0
+	}
+	_ = raw.Control(func(fd uintptr) {
+		if cred, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED); err == nil {
 			pid = int(cred.Pid)
 		}
 	})

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-package shim
+package unixsock
 
 import (
 	"context"
@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// short returns the path of name in dir for a runtime's command line. It need not be short,
+// Short returns the path of name in dir for a runtime's command line. It need not be short,
 // because ocijail accepts any length.
-func short(dir, name string) (*os.File, string, error) {
+func Short(dir, name string) (*os.File, string, error) {
 	f, err := os.Open(dir)
 	if err != nil {
 		return nil, "", err
@@ -23,9 +23,9 @@ func short(dir, name string) (*os.File, string, error) {
 	return f, filepath.Join(dir, name), nil
 }
 
-// listen listens on the socket name in dir. A socket address is limited to 103 bytes.
+// Listen listens on the socket name in dir. A socket address is limited to 103 bytes.
 // bindat(2) takes a name relative to a directory, so the path of dir can be longer.
-func listen(dir, name string) (*net.UnixListener, error) {
+func Listen(dir, name string) (*net.UnixListener, error) {
 	f, fd, err := socketAt(dir, name, unix.SYS_BINDAT)
 	if err != nil {
 		return nil, err
@@ -43,8 +43,8 @@ func listen(dir, name string) (*net.UnixListener, error) {
 	return l.(*net.UnixListener), nil
 }
 
-// dial connects to the socket name in dir. It never waits.
-func dial(_ context.Context, dir, name string) (*net.UnixConn, error) {
+// Dial connects to the socket name in dir. It never waits.
+func Dial(_ context.Context, dir, name string) (*net.UnixConn, error) {
 	f, fd, err := socketAt(dir, name, unix.SYS_CONNECTAT)
 	if err != nil {
 		return nil, err
@@ -96,5 +96,5 @@ func socketAt(dir, name string, call uintptr) (dirFile *os.File, fd int, err err
 	}
 }
 
-// peerPid returns 0, because xucred(4) in golang.org/x/sys lacks the pid.
-func peerPid(*net.UnixConn) int { return 0 }
+// PeerPid returns 0, because xucred(4) in golang.org/x/sys lacks the pid.
+func PeerPid(*net.UnixConn) int { return 0 }
