@@ -45,6 +45,7 @@ require (
 	github.com/jackc/pgx/v5 v5.14.1
 	github.com/klauspost/compress v1.21.1
 	github.com/mattn/go-shellwords v1.0.19
+	github.com/mholt/acmez/v3 v3.2.0
 	github.com/miekg/dns v1.1.76
 	github.com/moby/buildkit v0.35.2
 	github.com/moby/docker-image-spec v1.3.1

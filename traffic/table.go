@@ -46,6 +46,8 @@ type Config struct {
 	WatchDraining bool
 	// Peers waits until the other nodes have acted on the current state of this node's backends; optional.
 	Peers func(ctx context.Context) error
+	// Gateway waits until the gateway of this node has acted on all changes so far; optional.
+	Gateway func(ctx context.Context) error
 	// Lost resets the connections that this node's containers have with addresses on a lost machine, which
 	// the packet filter does not track; optional. It must not block.
 	Lost       func(addrs []netip.Addr)
@@ -85,6 +87,7 @@ type Table struct {
 	local        map[string]*record
 	remote       map[string]*record   // of other nodes; local has precedence
 	localChanged loop.Signal          // when a local backend changes
+	anyChanged   loop.Signal          // likewise for all backends
 	gen          uint64               // generation: the number of changes so far
 	moves        uint64               // see Moves
 	ended        []Backend            // removed since Run last looked
@@ -234,8 +237,13 @@ func (t *Table) Remove(ctx context.Context, containerID string) error {
 	return nil
 }
 
-// Flush waits until the packet filter holds all changes so far, or ctx is done. It does not wait for the Forwarder: see FlushPorts.
-func (t *Table) Flush(ctx context.Context) error { return t.progress.wait(ctx, t.Generation()) }
+// Flush waits until the packet filter and the gateway hold all changes so far, or ctx is done. It does not wait for the Forwarder: see FlushPorts.
+func (t *Table) Flush(ctx context.Context) error {
+	if err := t.progress.wait(ctx, t.Generation()); err != nil || t.cfg.Gateway == nil {
+		return err
+	}
+	return t.cfg.Gateway(ctx)
+}
 
 func (t *Table) logServing(b Backend, serving bool) {
 	t.log.Info("traffic changed", "task_id", b.TaskID, "container", b.Name, "service", b.ServiceName, "serving", serving)
@@ -284,6 +292,7 @@ func (t *Table) replace(records map[string]*record, id string, r *record) {
 	}
 	t.changes[id] = change{old, now}
 	t.journal.add(t.gen+1, id)
+	t.anyChanged.Notify()
 }
 
 // status is what Run logs and measures of a generation.

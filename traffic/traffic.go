@@ -29,6 +29,7 @@ import (
 	"net/netip"
 	"time"
 
+	"satld/internal/model/route"
 	"satld/traffic/redirect"
 )
 
@@ -73,6 +74,10 @@ type Backend struct {
 	KeepsName bool `json:",omitzero"`
 	// Software is how release 0.6.0 has said ResolvesToReplica, in the routes that it has saved.
 	Software struct{ Redis bool } `json:",omitzero"`
+	// Site is set in a service's own entry of the cluster's directory, if it has routes.
+	Site *route.Site `json:",omitempty"`
+	// RoutePort is the port that the routes of a task lead to, or 0 if it has none or that is not known yet.
+	RoutePort uint16 `json:",omitempty"`
 	// Detection is the longest time until its probes withdraw it if it hangs. Of a task on another node, it
 	// is known only if its service is required by another.
 	Detection time.Duration `json:",omitempty"`

@@ -5,8 +5,11 @@
 package nodefault
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 
+	"satld/internal/model/route"
 	"satld/internal/util/fault"
 )
 
@@ -23,6 +26,9 @@ const (
 	PFWeakens   Label = "satl.fault.pf-partial"  // other lines of pf.conf that defeat rules of satld, likewise
 	Config      Label = "satl.fault.config"      // the configuration file differs from what the daemon runs with
 	Limits      Label = "satl.fault.limits"      // "true": limits of memory, CPU and processes are not enforced
+
+	GatewayHTTP  Label = "satl.fault.gateway-http"  // the gateway does not serve its port for HTTP
+	GatewayHTTPS Label = "satl.fault.gateway-https" // likewise
 )
 
 // maxText bounds a value in bytes, because every manager stores it.
@@ -43,4 +49,12 @@ func (l Label) Set(labels map[string]string, text string) {
 	if text != "" {
 		labels[string(l)] = text
 	}
+}
+
+// OfGateway returns the fault that keeps a gateway from serving some routes, or "". All routes need HTTP, if only for redirects.
+func OfGateway(routes []route.Route, value func(Label) string) string {
+	if slices.ContainsFunc(routes, func(r route.Route) bool { return !r.Plain }) {
+		return cmp.Or(value(GatewayHTTPS), value(GatewayHTTP))
+	}
+	return value(GatewayHTTP)
 }
