@@ -108,7 +108,7 @@ func (b *backends) backend(r Record) traffic.Backend {
 		ContainerID: r.ID, Name: r.Name, Replica: string(r.Replica), Hostname: r.TaskHostname, ComposeName: r.Compose().Name(),
 		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, Slot: r.Slot, NodeID: r.NodeID,
 		NotReadyNames: r.NotReadyNames, FailOpen: r.FailOpen, KeepConnections: r.KeepConnections,
-		Canary: r.Canary != swarmspec.NoCanary, Standby: r.Canary == swarmspec.CanaryStandby,
+		Canary: r.Canary != swarmspec.NoCanary, Standby: r.Canary == swarmspec.CanaryStandby, RoutePort: r.RoutePort(),
 	}.With(b.standing(r))
 	if r.Config != nil {
 		if r.TaskID != "" {

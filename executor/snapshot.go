@@ -62,6 +62,7 @@ type Snapshot struct {
 	HostNetwork  bool
 	OnlyInternal bool // all its networks are internal: Ports are reserved, but not published
 	Ports        []redirect.Port
+	RouteHost    string // see healthcheck.Spec
 	Mounts       []container.MountPoint
 	Unnamed      map[string]string // the unnamed volumes that its replica keeps, by their targets
 	Args         []string          // path and arguments of the main process
@@ -113,7 +114,7 @@ func (a *containerAPI) snapshot(c *Container) Snapshot {
 		State: r.State, Started: r.Started, Finished: r.Finished, ExitCode: r.ExitCode, OOMKilled: r.OOMKilled,
 		Error: r.Error, Pid: pid, RestartCount: r.Restarts + int(r.Alone.Own.Count), Condition: a.backends.condition(r),
 		TaskID: r.TaskID, ServiceID: r.ServiceID, ServiceName: r.ServiceName, NodeID: r.NodeID, Slot: r.Slot,
-		Config: shownConfig(r), HostConfig: r.HostConfig, Ports: r.Ports, Args: r.Args,
+		Config: shownConfig(r), HostConfig: r.HostConfig, Ports: r.Ports, RouteHost: r.Routing.ProbeHost, Args: r.Args,
 		Endpoints: r.Endpoints, Networks: a.networks.Attachments(r.RuntimeID()), HostNetwork: r.Host,
 	}
 	s.ComposeName, s.ComposeLabels = r.Compose().Name(), r.Compose().Labels(r.Config.Labels)

@@ -138,9 +138,9 @@ func (r *run) stopTarget(rec Record) stop.Target {
 }
 
 // ignoredConns returns stop.Target.Ignored for a task. Its probes come from this node, and so may
-// the clients of its published ports, which have been sent elsewhere.
+// the clients of its published ports and routes, which have been sent elsewhere.
 func ignoredConns(r Record) (n int) {
-	if len(r.Ports) > 0 {
+	if r.HasOutsideClients() {
 		return math.MaxInt
 	}
 	for _, s := range r.Probing().All() {

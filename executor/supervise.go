@@ -49,7 +49,7 @@ func (s *supervisor) supervise(c *Container, id string, health *healthNode) {
 	var err error
 	ended, gone := loop.Go(func() { exit, err = s.runtime.Wait(s.bg.ctx, id) }), s.processGone(ctx, id)
 	live, _ := c.record().Settings()
-	var mover, lasting context.CancelFunc
+	var mover, lasting, seeker context.CancelFunc
 	for {
 		var recheck <-chan time.Time
 		rec, changed := c.watch() // a label can add required services
@@ -59,6 +59,7 @@ func (s *supervisor) supervise(c *Container, id string, health *healthNode) {
 		}
 		r.runWhile(losesClients(rec), &mover, r.moveClients)
 		r.runWhile(rec.MayYetLast(), &lasting, r.noteLasting)
+		r.runWhile(rec.SeeksPort(), &seeker, r.seekPort)
 		if facts := health.Facts(); facts != r.facts {
 			r.facts = facts
 			s.probes.monitor.Reconsider(c.id)

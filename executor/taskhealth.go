@@ -37,8 +37,8 @@ func (n *healthNode) Facts() taskhealth.Facts {
 	r := &n.c.rec
 	return taskhealth.Facts{
 		OfService: r.TaskID != "", Rules: r.Rules(), FailOpen: r.FailOpen, Ejects: r.Eject,
-		ImageProbe: r.ImageProbe || r.Guesses.Probe != policy.ProbeChosen,
-		Admitted:   r.Phase.Passed(), Serves: r.Phase == record.PhaseServing, Paused: r.State == Paused,
+		ImageProbe: r.ImageProbe || r.Guesses.Probe != policy.ProbeChosen, Route: r.Route(),
+		Admitted: r.Phase.Passed(), Serves: r.Phase == record.PhaseServing, Paused: r.State == Paused,
 		Replaceable: r.Replaceable(), Stops: r.Phase.Stops(),
 		InRollout: n.inRollout && r.AwaitsProof(), MayBeCold: r.MayBeCold(),
 		Outage: r.Outage.Service != "", Required: n.c.required,

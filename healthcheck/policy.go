@@ -3,7 +3,9 @@
 package healthcheck
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,15 +13,17 @@ import (
 
 	"satld/healthcheck/probe"
 	"satld/internal/model/guess"
+	"satld/internal/model/route"
 )
 
 // Spec is what declares a task's probe.
 type Spec struct {
 	Healthcheck *container.HealthConfig // nil is an empty one
-	Labels      map[string]string       // the container's; only those below LabelPrefix and ReadyPrefix count
+	Labels      map[string]string       // the container's; only route.LabelPort and those below LabelPrefix and ReadyPrefix count
 	TargetPort  uint16                  // the service's first target port, 0 without one; an HTTP probe's default
 	Container   bool                    // it belongs to a container of `run`, not to a task
 	Guesses     guess.Set               // which of these settings satld has chosen
+	RouteHost   string                  // that of the service's first route, or ""; an HTTP probe's default
 }
 
 // Policy is how a task is probed and what follows from the results. Resolve
@@ -68,9 +72,9 @@ func resolveProbe(spec Spec) (Policy, error) {
 	if !probed {
 		return Policy{Warnings: warnings, Shown: spec.Healthcheck}, nil
 	}
-	if s.Kind.isHTTP() && s.Port == 0 {
-		if s.Port = spec.TargetPort; s.Port == 0 {
-			return Policy{}, fieldError(labelPort, "is needed: the %s publishes no port to probe", spec.owner())
+	if s.Kind.isHTTP() {
+		if err := spec.completeRequest(&s); err != nil {
+			return Policy{}, err
 		}
 	}
 	p := Policy{
@@ -85,6 +89,22 @@ func resolveProbe(spec Spec) (Policy, error) {
 		p.ReplaceAfter = s.replaceAfter()
 	}
 	return p, nil
+}
+
+// completeRequest gives an HTTP probe its default port and host. The port stays 0 if only the task's node can know that of the route.
+func (spec Spec) completeRequest(s *Settings) error {
+	followsRoute := spec.RouteHost != "" && s.Kind == HTTP
+	if followsRoute {
+		s.Port = cmp.Or(s.Port, route.PortIn(spec.Labels))
+	}
+	if s.Port = cmp.Or(s.Port, spec.TargetPort); s.Port == 0 && !followsRoute {
+		return fieldError(labelPort, "is needed: the %s publishes no port to probe", spec.owner())
+	}
+	namesHost := slices.ContainsFunc(s.Header, func(h probe.Header) bool { return h.Name == "Host" })
+	if followsRoute && !namesHost {
+		s.Header = append(slices.Clip(s.Header), probe.Header{Name: "Host", Value: spec.RouteHost})
+	}
+	return nil
 }
 
 // owner returns the word for what declares the probe.
@@ -107,7 +127,11 @@ func (s Settings) firstProbe() time.Duration {
 func (s Settings) text() string {
 	switch s.Kind {
 	case HTTP, HTTPS:
-		text := fmt.Sprintf("GET %s on port %d%s, %v passes", s.Path, s.Port, tlsText(s.TLS), s.Pass)
+		port := "the port of its route"
+		if s.Port != 0 {
+			port = fmt.Sprint("port ", s.Port)
+		}
+		text := fmt.Sprintf("GET %s on %s%s, %v passes", s.Path, port, tlsText(s.TLS), s.Pass)
 		if !s.Body.IsZero() {
 			text += " if the body " + s.Body.String()
 		}

@@ -15,6 +15,7 @@ import (
 
 	"satld/healthcheck/internal/durations"
 	"satld/healthcheck/internal/judge"
+	"satld/internal/model/route"
 )
 
 // Container labels of the readiness probe. Most are those of LabelPrefix with another prefix; these stand
@@ -132,7 +133,8 @@ func resolveReadiness(spec Spec) (Policy, error) {
 		return Policy{}, nil
 	}
 	tighten(hc, Docker, hc.Retries != 0 || labels[labelUnroute] != "")
-	p, err := resolveProbe(Spec{Healthcheck: hc, Labels: labels, TargetPort: spec.TargetPort, Container: spec.Container})
+	labels[route.LabelPort] = spec.Labels[route.LabelPort]
+	p, err := resolveProbe(Spec{Healthcheck: hc, Labels: labels, TargetPort: spec.TargetPort, Container: spec.Container, RouteHost: spec.RouteHost})
 	if wrong := new(FieldError); errors.As(err, &wrong) {
 		if wrong.Field == labelAction { // not the user's: the labels name no probe
 			wrong.Field = first

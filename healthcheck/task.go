@@ -10,6 +10,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/internal/model/guess"
+	"satld/internal/model/route"
 )
 
 // SpecOf returns what declares the probe of a task in the cluster's store.
@@ -18,7 +19,8 @@ func SpecOf(t *api.Task) Spec {
 	if c == nil {
 		return Spec{}
 	}
-	spec := Spec{Labels: c.Labels, TargetPort: targetPort(t.Endpoint), Guesses: guess.In(t.ServiceAnnotations.Labels)}
+	ofService := t.ServiceAnnotations.Labels
+	spec := Spec{Labels: c.Labels, TargetPort: targetPort(t.Endpoint), Guesses: guess.In(ofService), RouteHost: route.FirstHost(ofService)}
 	if h := c.Healthcheck; h != nil {
 		spec.Healthcheck = &container.HealthConfig{
 			Test:          h.Test,

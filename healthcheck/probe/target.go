@@ -27,6 +27,8 @@ type Target struct {
 	// Dial opens a connection. nil connects directly, and ignores proxies in
 	// the environment.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// RoutePort returns the port for a probe that has none, or 0 while that is not known.
+	RoutePort func() uint16
 	// Opened is told where each connection comes from, and closed is called after its end; optional.
 	Opened func(from net.Addr) (closed func())
 
@@ -106,6 +108,11 @@ func (t Target) open(ctx context.Context, port uint16, deadline time.Time) (link
 func (t Target) connect(ctx context.Context, port uint16, c *TLS, timeout time.Duration, protocols ...string) (_ link, failure *Result) {
 	if !t.Addr.IsValid() {
 		return link{}, new(noAddress())
+	}
+	if port == 0 && t.RoutePort != nil {
+		if port = t.RoutePort(); port == 0 {
+			return link{}, &Result{ExitCode: 1, Outcome: "refused", Phase: PhaseConnect, By: Nothing, Output: "no port to probe: the task listens on none, or on several"}
+		}
 	}
 	l, err := t.open(ctx, port, time.Now().Add(timeout))
 	if err != nil {

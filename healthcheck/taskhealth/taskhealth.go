@@ -55,14 +55,11 @@ type Setup struct {
 	OwnCommand bool           // it does not run the command of its image
 }
 
-// PublishedTCP returns the targets of the published TCP ports.
-func (s Setup) PublishedTCP() (targets []uint16) {
-	for _, port := range s.Ports {
-		if port.Proto == "tcp" {
-			targets = append(targets, port.Target)
-		}
-	}
-	return targets
+// Route is how the gateway reaches a task. The zero value is that of a task without routes.
+type Route struct {
+	Exists   bool
+	Port     uint16 // 0 while that is not known
+	Unprobed bool   // the port may be closed although the task's probes pass
 }
 
 // Facts are what the node's record says about a task now.
@@ -72,6 +69,7 @@ type Facts struct {
 	FailOpen   bool
 	Ejects     bool // its service wants the checks for ejection
 	ImageProbe bool // its first probe is the image's
+	Route      Route
 
 	Admitted    bool // it has been in traffic
 	Serves      bool // no verdict keeps it out

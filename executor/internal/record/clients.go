@@ -3,6 +3,7 @@
 package record
 
 import (
+	"cmp"
 	"slices"
 
 	"satld/healthcheck"
@@ -18,7 +19,7 @@ import (
 func (r Record) ProbedPorts() (ports []uint16) {
 	for _, s := range r.Probing().All() {
 		if s.Kind.Connects() && s.Action != healthcheck.None {
-			ports = append(ports, s.Port)
+			ports = append(ports, cmp.Or(s.Port, r.RoutePort()))
 		}
 	}
 	return ports
@@ -39,10 +40,10 @@ func (r Record) ClosedPools() (closed condition.Closed) {
 		return closed
 	}
 	unseen := r.Sockets == taskhealth.SocketsUnseen
-	if closed = r.Closed.Set(); unseen && r.HasUnprobedPort() {
+	if closed = r.Closed.Set(); unseen && (r.HasUnprobedPort() || r.Route().Unprobed) {
 		closed.Extent = condition.AllPorts
 	}
-	noSignOfServer := unseen && len(r.Ports) == 0 && !r.Accepts
+	noSignOfServer := unseen && !r.HasOutsideClients() && !r.Accepts
 	listensElsewhere := r.Closed != nil && len(r.Closed.Instead) > 0
 	switch {
 	case closed.Extent != condition.AllPorts && !noSignOfServer:

@@ -59,7 +59,7 @@ func (r Record) Condition(nodeUnready bool) condition.Condition {
 		c.App, c.Unprobed, c.Pinned = r.App, r.inheritsNothing(), r.Pinned
 		c.Stalled = c.Unhealthy() && r.Load == condition.Stalled
 	}
-	c.Waived, c.Lasted = r.Live.Waived, r.Alone.Lasted
+	c.Waived, c.Lasted, c.RoutePort = r.Live.Waived, r.Alone.Lasted, r.RoutePort()
 	if r.Rules().Probe.ImageLabel {
 		c.Advisory = r.AdvisoryState()
 	}

@@ -15,6 +15,7 @@ import (
 	"satld/internal/model/policy"
 	"satld/internal/model/replica"
 	"satld/internal/model/restart"
+	"satld/internal/model/route"
 	"satld/internal/model/taskstate"
 	"satld/swarmspec"
 )
@@ -42,7 +43,7 @@ func (r *Record) SetTaskLabels(labels map[string]string) {
 	r.Restarts = int(restart.TallyOf(labels).Count)
 }
 
-// PublishedDrain is the shortest default drain of a task that publishes a port. The packet filter
+// PublishedDrain is the shortest default drain of a task with a published port or a route. The packet filter
 // selects the task at the first packet of a connection, but the server accepts the connection
 // one round trip later. If the server has closed its listener by then, it refuses the
 // connection.
@@ -54,9 +55,10 @@ func (r *Record) SetServiceLabels(labels map[string]string) error {
 	if err != nil {
 		return err
 	}
+	r.Routing.Routed = route.In(labels)
 	if !fixed {
 		drain = 0
-		if len(r.Ports) > 0 {
+		if r.HasOutsideClients() {
 			drain = PublishedDrain
 		}
 	}

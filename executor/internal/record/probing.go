@@ -37,7 +37,10 @@ func (r Record) Probe() (healthcheck.Policy, error) {
 }
 
 func (r Record) probeSpec() healthcheck.Spec {
-	return healthcheck.Spec{Healthcheck: r.Config.Healthcheck, Labels: r.Config.Labels, TargetPort: r.ProbePort, Container: r.TaskID == "", Guesses: r.Guesses}
+	return healthcheck.Spec{
+		Healthcheck: r.Config.Healthcheck, Labels: r.Config.Labels, TargetPort: r.ProbePort, Container: r.TaskID == "", Guesses: r.Guesses,
+		RouteHost: r.Routing.ProbeHost,
+	}
 }
 
 // setGuesses applies what the labels of a task's service say about its probe.

@@ -75,6 +75,8 @@ type Record struct {
 	KeepConnections bool `json:",omitempty"` // service label satl.traffic.keep-connections
 	FollowsApp      bool `json:",omitempty"` // service label satl.traffic.app-health
 
+	Routing Routing `json:",omitzero"`
+
 	Level      policy.Level `json:",omitzero"`
 	Guesses    guess.Set    `json:",omitzero"`  // about its probe
 	ImageProbe bool         `json:",omitempty"` // the command of a task's probe is that of its image

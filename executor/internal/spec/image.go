@@ -40,6 +40,9 @@ func FillFrom(r *record.Record, img image.Image) error {
 	c.WorkingDir = cmp.Or(c.WorkingDir, from.WorkingDir)
 	c.User = cmp.Or(c.User, from.User)
 	c.StopSignal = cmp.Or(c.StopSignal, from.StopSignal)
+	if r.TaskID != "" { // its service may get a route while it runs
+		r.Routing.ImagePort = record.OnlyExposedPort(from.ExposedPorts)
+	}
 	c.Volumes = mergeVolumes(c.Volumes, from.Volumes)
 	labels := make(map[string]string)
 	for name, value := range from.Labels {

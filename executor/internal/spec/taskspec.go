@@ -24,6 +24,7 @@ import (
 	"satld/executor/internal/record"
 	"satld/healthcheck"
 	"satld/internal/model/fixedaddr"
+	"satld/internal/model/route"
 	"satld/internal/model/taskopts"
 	"satld/internal/model/traits"
 	"satld/jail"
@@ -52,7 +53,7 @@ func translateTask(t *api.Task, spec *api.ContainerSpec) (record.Record, error) 
 	r := record.Record{
 		ID: swarmspec.ContainerID(t.ID), Name: naming.Task(t), Image: spec.Image, Created: time.Now(),
 		TaskID: t.ID, ServiceID: t.ServiceID, ServiceName: t.ServiceAnnotations.Name, NodeID: t.NodeID, Slot: t.Slot,
-		Ports: taskPorts(t), ProbePort: healthcheck.SpecOf(t).TargetPort,
+		Ports: taskPorts(t), ProbePort: healthcheck.SpecOf(t).TargetPort, Routing: record.Routing{ProbeHost: route.FirstHost(t.ServiceAnnotations.Labels)},
 	}
 	if err := r.SetServiceLabels(t.ServiceAnnotations.Labels); err != nil {
 		return record.Record{}, err

@@ -21,7 +21,7 @@ import (
 const checkBatch = eject.Every / 2
 
 func (s *step) beginChecks(first time.Time) {
-	s.ports = listening.Watch{Published: s.setup.PublishedTCP()}
+	s.ports = listening.Watch{Published: s.clientTCP()}
 	if lost := s.evidence.LostPort; lost != 0 {
 		s.ports.Expected = []uint16{lost}
 	}

@@ -14,7 +14,7 @@ import (
 // weighEvidence brings Accepts and Struggled up to date.
 func (s *step) weighEvidence() {
 	e := &s.evidence
-	awaitsSockets := e.Sockets == taskhealth.SocketsUnseen && s.setup.UnprobedPort
+	awaitsSockets := e.Sockets == taskhealth.SocketsUnseen && (s.setup.UnprobedPort || s.facts.Route.Unprobed)
 	hasPassed := s.setup.Gated && !s.verdicts.Live.Pending && !s.verdicts.Ready.Pending && !s.verdicts.Live.Waived
 	listens := e.Sockets == taskhealth.SocketsCompared && (e.Closed == nil || e.Closed.Some)
 	e.Accepts = !awaitsSockets && (hasPassed || listens)

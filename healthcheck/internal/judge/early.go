@@ -62,7 +62,7 @@ func (s *step) planEarly(role taskhealth.Role) {
 }
 
 func (s *step) looked(role taskhealth.Role, sight taskhealth.Sight) {
-	if acceptsClients(sight.Ports, s.setup.PublishedTCP()) {
+	if acceptsClients(sight.Ports, s.clientTCP()) {
 		s.do(Try, role, Early)
 	} else {
 		s.retryEarly(role)

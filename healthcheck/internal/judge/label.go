@@ -59,7 +59,7 @@ func (s *step) labelDoubt(sight taskhealth.Sight) advisory.Doubt {
 	check := s.setup.Label
 	seen := advisory.Sight{
 		Unknown:    sight.Reading != taskhealth.Read,
-		Needed:     check.Command != "" || slices.Contains(s.setup.PublishedTCP(), check.Port),
+		Needed:     check.Command != "" || slices.Contains(s.clientTCP(), check.Port),
 		MayBeOther: s.setup.OwnCommand && !s.label.Passed,
 	}
 	for _, server := range sight.Servers {

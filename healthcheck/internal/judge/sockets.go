@@ -14,8 +14,8 @@ import (
 	"satld/traffic/redirect"
 )
 
-// This file finds out whether clients can reach a task that passes its probes. It compares the published ports with
-// the task's sockets. A task without such ports is watched until it listens for the first time.
+// This file finds out whether clients can reach a task that passes its probes. It compares the published ports and
+// that of its routes with the task's sockets. A task without such ports is watched until it listens for the first time.
 //
 // Rules: docs/reference/health/status.md.
 
@@ -35,12 +35,45 @@ type socketWatch struct {
 	begun     time.Time
 	pause     time.Duration    // before the next look
 	reachable []sockets.Server // at the last look
+	routed    bool             // as of the last step that has looked at that
+}
+
+// clientPorts returns the published ports, and that of the routes as one without a published number.
+func (t *Task) clientPorts(facts taskhealth.Facts) []redirect.Port {
+	if !facts.Route.Exists {
+		return t.setup.Ports
+	}
+	return append(slices.Clip(t.setup.Ports), redirect.Port{Proto: "tcp", Target: facts.Route.Port})
+}
+
+// clientTCP returns the TCP ports on which the task is known to get clients.
+func (s *step) clientTCP() (targets []uint16) {
+	for _, port := range s.clientPorts(s.facts) {
+		if port.Proto == "tcp" && port.Target != 0 {
+			targets = append(targets, port.Target)
+		}
+	}
+	return targets
+}
+
+// followRoute begins the watch again if a running task has gained or lost its routes.
+func (s *step) followRoute() {
+	if s.sockets.routed == s.facts.Route.Exists {
+		return
+	}
+	if s.sockets.routed = s.facts.Route.Exists; !s.sockets.routed {
+		s.evidence.Closed = nil
+	}
+	if s.Needs(taskhealth.Sockets, s.facts) {
+		s.do(Abandon, taskhealth.Sockets, Regular)
+		s.beginSockets()
+	}
 }
 
 // needsSockets reports whether the probes leave open that a task in traffic can be reached.
 func (t *Task) needsSockets(facts taskhealth.Facts) bool {
-	if len(t.setup.Ports) > 0 {
-		return t.setup.UnprobedPort || t.setup.DualStack
+	if len(t.setup.Ports) > 0 || facts.Route.Exists {
+		return t.setup.UnprobedPort || facts.Route.Unprobed || t.setup.DualStack
 	}
 	// An unhealthy server may have closed its socket.
 	probeIsClient := t.Probes[taskhealth.Live].Rules.Connects || t.Probes[taskhealth.Ready].Rules.Connects
@@ -48,8 +81,8 @@ func (t *Task) needsSockets(facts taskhealth.Facts) bool {
 }
 
 func (s *step) beginSockets() {
-	s.sockets = socketWatch{begun: s.now, pause: firstPortCheck}
-	if s.facts.Rules.Traffic.WatchesSockets && len(s.setup.Ports) > 0 {
+	s.sockets = socketWatch{begun: s.now, pause: firstPortCheck, routed: s.facts.Route.Exists}
+	if s.facts.Rules.Traffic.WatchesSockets && len(s.clientPorts(s.facts)) > 0 {
 		s.sockets.pause = 0
 	}
 	s.nextSocketLook()
@@ -60,14 +93,14 @@ func (s *step) nextSocketLook() { s.wait(taskhealth.Sockets, Regular, s.now.Add(
 func (t *Task) socketsAttempt() Attempt {
 	a := Attempt{With: taskhealth.Sockets, AfterPass: taskhealth.Look{At: taskhealth.TCPServers}}
 	isUDP := func(p redirect.Port) bool { return p.Proto == "udp" }
-	if len(t.setup.Ports) == 0 || slices.ContainsFunc(t.setup.Ports, isUDP) {
+	if len(t.setup.Ports) == 0 && !t.sockets.routed || slices.ContainsFunc(t.setup.Ports, isUDP) {
 		a.AfterPass.At = taskhealth.AllServers
 	}
 	return a
 }
 
 func (s *step) socketsSeen(sight taskhealth.Sight) {
-	if len(s.setup.Ports) > 0 {
+	if len(s.clientPorts(s.facts)) > 0 {
 		s.comparePorts(sight)
 	} else {
 		s.awaitListener(sight)
@@ -81,7 +114,7 @@ func (s *step) comparePorts(sight taskhealth.Sight) {
 		s.evidence.Sockets, s.evidence.Closed = taskhealth.SocketsUnreadable, nil
 		return
 	case taskhealth.Read:
-		closed = listening.Compare(s.setup.Ports, s.setup.ProbedPorts, sight.Servers)
+		closed = listening.Compare(s.clientPorts(s.facts), s.setup.ProbedPorts, sight.Servers)
 	}
 	w := &s.sockets
 	longest, age := openPortCheck, s.now.Sub(w.begun)

@@ -34,6 +34,8 @@ func Step(t Task, e Event, facts taskhealth.Facts, now time.Time) (Task, []Order
 		s.resume(e.Role)
 	case Amend:
 		s.Probes[e.Role].Rules = e.Rules
+	case Reconsider:
+		s.followRoute()
 	case Due:
 		s.due(e.Track)
 	case Ended:

@@ -52,6 +52,9 @@ type Condition struct {
 	// PID is that of a stack's task which runs but has yet to pass its probe. Other services may wait only for its start.
 	PID int `json:",omitzero"`
 
+	// RoutePort is the port that the routes of its service lead to, or 0 if it has none or that is not known.
+	RoutePort uint16 `json:",omitzero"`
+
 	// NoListener means that a task has no socket on which clients could reach it. False may mean unknown.
 	NoListener bool `json:",omitzero"`
 

@@ -23,12 +23,18 @@ type Ports struct {
 // WrongTarget reports whether the task listens on other ports, and nowhere on the first closed one.
 func (p *Ports) WrongTarget() bool { return p.Closed[0].Bound == Nowhere && len(p.Instead) > 0 }
 
-// ClosedPort is a published port at whose target nothing accepts clients.
+// HasRoute reports whether the port of the task's routes is among the closed ones. p may be nil.
+func (p *Ports) HasRoute() bool { return p != nil && slices.ContainsFunc(p.Closed, ClosedPort.OfRoute) }
+
+// ClosedPort is a published port, or that of a route, at whose target nothing accepts clients.
 type ClosedPort struct {
 	Proto             string
 	Published, Target uint16
 	Bound             Binding `json:",omitzero"`
 }
+
+// OfRoute reports whether it is the port of a route. Its target is then 0 if the task's node cannot tell which that is.
+func (c ClosedPort) OfRoute() bool { return c.Published == 0 }
 
 // Binding is where a task listens on a port that is closed to clients.
 type Binding int
