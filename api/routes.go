@@ -65,7 +65,7 @@ func routes(cfg Config, notifier *notify.Notifier, watcher *deploywatch.Watcher)
 	notifier.Status, notifier.Failures = examiner.Status, examiner.Failures
 	hooks := &notifications.Handler{Notifier: notifier}
 	lg := &logs.Handler{Cluster: c, Gate: gate, Containers: cfg.Containers, Events: events, Log: log}
-	filters := &routing.Handler{Cluster: c, Table: cfg.Routes, Ruleset: cfg.Ruleset, Log: log}
+	filters := &routing.Handler{Cluster: c, Table: cfg.Routes, Gateway: cfg.Gateway, Ruleset: cfg.Ruleset, Log: log}
 	svc := &services.Handler{
 		Cluster: c, Writer: writer, Networks: joiner.Catalog, Admit: checker,
 		Containers: cfg.Containers, Apps: cfg.Apps, AskPeer: cfg.PeerHealth, Observed: cfg.Observed, Choice: cfg.Choice, Examiner: examiner, Evidence: cfg.Evidence, Log: log,

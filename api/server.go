@@ -85,7 +85,8 @@ type Config struct {
 
 	// Routes and Ruleset tell commands whether this node's packet filter holds their rules.
 	Routes  routing.Table
-	Ruleset Ruleset // nil unless pf redirects
+	Ruleset Ruleset         // nil unless pf redirects
+	Gateway routing.Gateway // likewise for the routes of services; may be nil
 
 	// Evidence returns what this node knows about why its tasks fail.
 	Evidence func(ctx context.Context, taskIDs []string) map[string]healthcheck.Evidence

@@ -63,6 +63,10 @@ type Config struct {
 	Tunnels peertraffic.Tunnels
 	// Senders learns from which addresses the tunnel packets of other nodes come. It may be nil.
 	Senders *senders.List
+	// Gateway serves the routes of services on this node. It may be nil.
+	Gateway Gateway
+	// ACMEDirectory is the URL of the CA for public host names, or "" for none. The leader's setting counts.
+	ACMEDirectory string
 	// KeyRotation says when the keys of encrypted networks are replaced; zero selects
 	// wireguard.DefaultRotation. The leader's setting counts.
 	KeyRotation wireguard.Rotation

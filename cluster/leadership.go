@@ -22,6 +22,7 @@ import (
 	"satld/cluster/internal/keys"
 	"satld/cluster/internal/rpc"
 	"satld/cluster/internal/volumestate"
+	"satld/cluster/sitecerts"
 	"satld/internal/model/deploys"
 	"satld/internal/model/liveness"
 	"satld/internal/util/loop"
@@ -44,6 +45,7 @@ type leadership struct {
 	rotation     wireguard.Rotation
 	wanted       clusterSeed // the settings of the cluster, if it is yet to be created
 	nodes        liveness.Nodes
+	issuer       sitecerts.Config
 	log          *slog.Logger
 
 	services guard.Services
@@ -138,6 +140,7 @@ func (l *leadership) start(ctx context.Context) *components {
 	alloc := allocator.New(l.store, l.pool, l.log)
 	run("allocator", alloc.Run)
 	run("key ring", (&keys.Ring{Store: l.store, Rotation: l.rotation, Log: l.log}).Run)
+	run("certificates of routes", sitecerts.NewIssuer(l.issuer).Run)
 	run("scheduler", func(ctx context.Context) error { return orchestrator.Schedule(ctx, l.store, l.originOf) })
 	orch := orchestrator.New(l.store, l.id.NodeID(), l.log)
 	orch.Allocate, orch.Liveness = alloc.Ahead, liveness.NewChecker(l.nodes)

@@ -31,6 +31,7 @@ import (
 	"satld/cluster/internal/peertraffic"
 	"satld/cluster/internal/rpc"
 	"satld/cluster/internal/volumestate"
+	"satld/cluster/sitecerts"
 	"satld/internal/store/storewatch"
 	"satld/internal/util/loop"
 	"satld/internal/util/release"
@@ -203,6 +204,7 @@ func (m *membership) connect(managers remotes.Remotes, joined bool) (err error) 
 		Self: self, Host: cmp.Or(m.record.get().DataPath, hostOf(m.advertise)), Table: cfg.Traffic, Reports: cfg.reports, Settings: cfg.NodeHealth, Reach: cfg.Reach,
 		Conns: m.conns, Sockets: cfg.Sockets, Remotes: managers, Managers: m.managers.otherAddrs, Store: m.store, Manager: m.raft != nil, Log: log,
 		File: dirsOf(cfg.StateDir).routes, Tunnels: cfg.Tunnels, Senders: cfg.Senders, Memory: cfg.paths, Addr: m.advertise, Moved: !m.moved.IsZero(),
+		Routes:   m.setRoutes,
 		Promoted: cfg.roleChanged && m.raft != nil,
 		Stale:    func() bool { leader, _ := m.raft.Leader(); return leader == "" || m.quorum.Behind() },
 		Index:    func() uint64 { return m.raft.GetVersion().Index },
@@ -238,6 +240,7 @@ func (m *membership) connectManager(access *rpc.Access, applied rpc.AppliedIndex
 		id: m.id, quorum: m.quorum, store: m.store, stateDir: m.cfg.StateDir, pool: m.cfg.OverlayPool, certValidity: m.cfg.CertValidity, log: m.log,
 		rotation: m.cfg.KeyRotation,
 		nodes:    m.traffic,
+		issuer:   sitecerts.Config{Store: m.store, Directory: m.cfg.ACMEDirectory, AwaitChallenges: m.awaitChallenges, Log: m.log},
 		wanted:   m.record.get().Seed,
 		services: guard.Register(m.servers, access, m.quorum, m.nodeCaller(), m.keeper.InUse, m.log),
 		up:       make(chan struct{}),
@@ -264,6 +267,7 @@ func (m *membership) registerCalls() {
 	leader.register(calls)
 	m.traffic.Register(calls)
 	m.clones.Register(calls)
+	m.registerGatewayCalls(calls)
 	calls[rpc.CallAnnounce] = rpc.Perform(rpc.ManagerOnly, m.receiveAnnouncement)
 	calls[rpc.CallCheckJoiner] = rpc.Perform(rpc.AnyNode, m.checkJoiner)
 	calls[rpc.CallCheckAddr] = rpc.Perform(rpc.ManagerOnly, func(ctx context.Context, _ string, in addrCheck) error {

@@ -70,7 +70,7 @@ var (
 	// observedKinds take nothing.
 	observedKinds = []satl.ProblemKind{
 		satl.Constraint, satl.Placement, satl.ImageMissing, satl.Pulling, satl.Waiting, satl.NodeLost, satl.OutOfMemory, satl.OpenFiles,
-		satl.ProbePort, satl.RequiredDown, satl.PortClosed, satl.PortTaken, satl.FirewallDrops, satl.AppUnhealthy, satl.ImageHealth,
+		satl.ProbePort, satl.RequiredDown, satl.PortClosed, satl.PortTaken, satl.FirewallDrops, satl.RouteFails, satl.AppUnhealthy, satl.ImageHealth,
 		satl.Overloaded, satl.NeverDue, satl.Overdue,
 	}
 	// advisedKinds have a cause in satld's own words, but their advice follows from the log.

@@ -5,6 +5,7 @@ package dashboard
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 	"satld/dashboard/internal/timeline"
 )
 
-// mostPorts limits the ports in a row. The page of the service has all.
+// mostPorts limits the routes and ports in a row. The page of the service has all.
 const mostPorts = 3
 
 // row is a service in the list of the overview.
@@ -58,10 +59,11 @@ func rowOf(s satl.Diagnosis, a availability, now time.Time) row {
 	} else if n > 1 {
 		r.Status += fmt.Sprintf(" · %d notes", n)
 	}
-	r.Ports = strings.Join(s.Ports[:min(len(s.Ports), mostPorts)], ", ")
-	if more := len(s.Ports) - mostPorts; more > 0 {
+	entrances := slices.Concat(s.Routes, s.Ports)
+	r.Ports = strings.Join(entrances[:min(len(entrances), mostPorts)], ", ")
+	if more := len(entrances) - mostPorts; more > 0 {
 		r.Ports += fmt.Sprintf(" and %d more", more)
 	}
-	r.Words = strings.Join(append([]string{s.Name, s.Stack, string(r.Look)}, s.Ports...), " ")
+	r.Words = strings.Join(append([]string{s.Name, s.Stack, string(r.Look)}, entrances...), " ")
 	return r
 }

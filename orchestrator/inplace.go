@@ -14,6 +14,7 @@ import (
 	"satld/internal/model/replica"
 	"satld/internal/model/restart"
 	"satld/internal/model/revision"
+	"satld/internal/model/route"
 	"satld/internal/model/taskstate"
 	"satld/internal/model/traits"
 	"satld/orchestrator/internal/intent"
@@ -94,15 +95,15 @@ func lasted(t *snapshot.Task) bool {
 	return c.Lasted || t.Completed() && c.Ran >= facts.BriefRun
 }
 
-// planLabels keeps healthcheck.LiveLabels, the back-off, the dependencies and the facts up to date in running tasks, whose
+// planLabels keeps healthcheck.LiveLabels, the back-off, the dependencies, the facts and the routes up to date in running tasks, whose
 // copy of them counts. It usually leaves starting tasks for later, because an update interrupts their start.
 func planLabels(s *snapshot.Snapshot) (intents []intent.Intent) {
 	want, ofAll := s.WithDefaults(s.Service.Spec.Annotations.Labels), append(healthcheck.LiveLabels(), restart.LabelMaxDelay, restart.LabelResetAfter)
-	ofCurrent := append(slices.Clone(ofAll), depends.LabelCompose, facts.Label)
+	ofCurrent := append(slices.Clone(ofAll), depends.LabelCompose, facts.Label, route.Label)
 	for _, t := range s.Live {
 		liveLabels := ofCurrent
 		if t.Outdated {
-			liveLabels = ofAll // an old version keeps its own dependencies
+			liveLabels = ofAll // an old version keeps its own dependencies, and the route that its probe may need
 		}
 		stale := func(key string) bool { return t.ServiceAnnotations.Labels[key] != want[key] }
 		// A task that waits for its peers may never finish its start without that label.

@@ -12,9 +12,11 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/condition"
 	"satld/internal/model/dockerlabel"
+	"satld/internal/model/facts"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/replica"
 	"satld/internal/model/rolloutstate"
+	"satld/internal/model/route"
 	"satld/internal/model/traits"
 	"satld/network"
 	"satld/traffic"
@@ -31,6 +33,9 @@ func ServiceNames(s *api.Service, get func(id string) *api.Network) traffic.Back
 	b.ResolvesToReplica, b.KeepsName = ResolvesToReplica(&s.Spec), keepsName(&s.Spec)
 	if c := s.Spec.Task.GetContainer(); c != nil {
 		b.App = traffic.AppOf(c.Labels)
+	}
+	if routes := route.Of(s.Spec.Annotations.Labels); len(routes) > 0 {
+		b.Site = &route.Site{Routes: routes, Stopped: facts.Stopped(&s.Spec)}
 	}
 	for _, spec := range Serving(s) {
 		for _, e := range endpointsOf(spec, get) {
@@ -102,6 +107,9 @@ func RemoteBackend(t *api.Task) (b traffic.Backend, ok bool) {
 		KeepConnections: labels[healthcheck.LabelKeepConnections] == "true",
 	}.With(condition.Standing{Traffic: storedTraffic(t)})
 	CanaryOf(t).Mark(&b)
+	if labels[route.Label] != "" {
+		b.RoutePort = condition.Of(t).RoutePort
+	}
 	b.ComposeName = replica.Task{Stack: labels[dockerlabel.Stack], Service: b.ServiceName, Key: labels[replica.LabelKey], Slot: t.Slot}.Name()
 	if t.Slot == 0 { // every node gets this, so it has only what is needed
 		b.NodeID = t.NodeID

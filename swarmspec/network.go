@@ -103,3 +103,8 @@ func AttachmentAddr(at *api.NetworkAttachment) (netip.Prefix, bool) {
 func Publishes(e *api.Endpoint, mode api.PortConfig_PublishMode) bool {
 	return e != nil && slices.ContainsFunc(e.Ports, func(p *api.PortConfig) bool { return p.PublishMode == mode })
 }
+
+// InOverlay reports whether a task is in a network that spans all nodes.
+func InOverlay(t *api.Task) bool {
+	return slices.ContainsFunc(t.Networks, func(at *api.NetworkAttachment) bool { return at.Network != nil && IsOverlay(at.Network) })
+}

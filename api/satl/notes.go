@@ -38,5 +38,6 @@ const (
 	LimitsIgnored   NoteKind = "limits-ignored"   // a node does not enforce its resource limits
 	HealthLabel     NoteKind = "health-label"     // a task does not answer the health label of its image, which may be no fault
 	NoAccess        NoteKind = "no-access"        // no task passes its probe, although the application answers, so nothing can be repaired through it
+	RenewalFails    NoteKind = "renewal-fails"    // the certificate of a route is still valid, but the CA gives no new one
 	NodeAvoided     NoteKind = "node-avoided"     // its application is unhealthy on a node, and its traffic follows that
 )

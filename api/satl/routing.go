@@ -22,10 +22,15 @@ type ObstacleKind string
 // The kinds of obstacles.
 const (
 	OldTaskServes ObstacleKind = "old-task" // a task that was told to stop still gets new connections
-	FilterBehind  ObstacleKind = "behind"   // the node is writing its packet filter, or retries
-	FilterFails   ObstacleKind = "fails"    // its packet filter cannot be written, ignores the rules, or blocks a published port
+	FilterBehind  ObstacleKind = "behind"   // the node is writing its packet filter or updating its gateway, or retries
+	FilterFails   ObstacleKind = "fails"    // its packet filter cannot be written, ignores the rules, or blocks a published port; or its gateway cannot listen
 	FilterUnknown ObstacleKind = "unknown"  // the node has not answered
 )
 
 // Passes reports whether the obstacle is expected to end by itself.
 func (o Obstacle) Passes() bool { return o.Kind == OldTaskServes || o.Kind == FilterBehind }
+
+// RouteCA is the response of GET /satl/v1/routing/ca. It is the CA that signs those host names of routes that no public one does.
+type RouteCA struct {
+	Certificate string // in PEM
+}

@@ -120,6 +120,8 @@ type Diagnosis struct {
 	Probed bool `json:",omitempty"`
 	// Ports are the published ones, such as "*:8080->80/tcp". Consecutive ones are joined into a range.
 	Ports []string `json:",omitempty"`
+	// Routes are URLs, such as "https://shop.example.com".
+	Routes []string `json:",omitempty"`
 
 	State   State
 	Since   time.Time // when it entered State
@@ -165,6 +167,9 @@ type Diagnosis struct {
 // Serves reports whether a task gets traffic, and is not known to be about to fail too.
 func (d Diagnosis) Serves() bool { return d.Serving > 0 && d.OutageSince.IsZero() }
 
+// Has reports whether its problem is of a kind.
+func (d Diagnosis) Has(kind ProblemKind) bool { return d.Problem != nil && d.Problem.Kind == kind }
+
 // ServingReplicas returns Serving, but at most Desired. During an update, a replica can have two tasks that serve.
 func (d Diagnosis) ServingReplicas() uint64 { return min(d.Serving, d.Desired) }
 
@@ -188,9 +193,10 @@ const (
 	NodeLost      ProblemKind = "node"
 	Withdrawn     ProblemKind = "withdrawn" // by an operator
 	RolloutPaused ProblemKind = "rollout-paused"
-	PortClosed    ProblemKind = "published-port" // the task does not listen where a published port leads
+	PortClosed    ProblemKind = "published-port" // the task does not listen where a published port or a route leads
 	PortTaken     ProblemKind = "port-taken"     // a process of a host, or another jail, gets the clients of a published port
 	FirewallDrops ProblemKind = "firewall"       // another firewall of a node drops the connections to its tasks
+	RouteFails    ProblemKind = "route"          // a gateway does not serve a route, or its host lacks a certificate
 	OpenFiles     ProblemKind = "open-files"     // a process of the task has used up its limit
 	AppUnhealthy  ProblemKind = "application"    // the status file that the task keeps for its application is not healthy
 	ImageHealth   ProblemKind = "image-health"   // the task fails the health label of its image, and keeps its traffic

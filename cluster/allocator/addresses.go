@@ -14,6 +14,7 @@ import (
 
 	"github.com/moby/swarmkit/v2/api"
 
+	"satld/internal/model/route"
 	"satld/internal/store/records"
 	"satld/network"
 	"satld/swarmspec"
@@ -272,8 +273,10 @@ func takeAddresses(t *api.Task, pools map[string]*addressPool) (full string) {
 // publishes reports whether a task's service publishes a port on all nodes.
 func publishes(t *api.Task) bool { return swarmspec.Publishes(t.Endpoint, api.PublishModeIngress) }
 
+func routed(t *api.Task) bool { return route.In(t.ServiceAnnotations.Labels) }
+
 // attachments returns the networks that a task is in: those of its own spec, or else of its
-// service's, and the ingress network if it publishes a port. The executor handles networks
+// service's, and the ingress network if other nodes need that to reach it. The executor handles networks
 // that are not in the store, such as the host's, and addresses in networks that are not
 // overlays.
 func attachments(t *api.Task, s *api.Service, networks map[string]*api.Network) []*api.NetworkAttachment {
@@ -294,7 +297,7 @@ func attachments(t *api.Task, s *api.Service, networks map[string]*api.Network) 
 			DriverAttachmentOpts: c.DriverAttachmentOpts,
 		})
 	}
-	if publishes(t) {
+	if publishes(t) || routed(t) && !swarmspec.InOverlay(&api.Task{Networks: out}) {
 		for _, n := range networks {
 			if n.Spec.Ingress {
 				out = append(out, &api.NetworkAttachment{Network: n.Copy()})

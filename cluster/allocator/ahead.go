@@ -9,6 +9,7 @@ import (
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
+	"satld/internal/model/route"
 	"satld/internal/store/storepeek"
 	"satld/orchestrator"
 )
@@ -16,7 +17,7 @@ import (
 // Ahead allocates those of a service's tasks that are about to be created, and need no port, network or
 // data. They compete for nothing, so they need no pass, and no write of their own.
 func (a *Allocator) Ahead(s *api.Service, tasks []*api.Task) {
-	if len(specPorts(s)) > 0 || len(s.Spec.Networks) > 0 {
+	if len(specPorts(s)) > 0 || len(s.Spec.Networks) > 0 || route.In(s.Spec.Annotations.Labels) {
 		return
 	}
 	// If the first FreeBSD node joins meanwhile, a pass places the tasks that are still pending.

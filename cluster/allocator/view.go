@@ -138,7 +138,7 @@ func (v *allocView) readNetworks(tx store.ReadTx, in scope) {
 	wanted.add(in)
 	services, ingress := map[string]bool{}, false
 	for _, t := range v.tasks {
-		services[t.ServiceID], ingress = true, ingress || publishes(t)
+		services[t.ServiceID], ingress = true, ingress || publishes(t) || routed(t)
 		for _, c := range t.Spec.Networks {
 			wanted.addNetwork(c.Target)
 		}

@@ -28,6 +28,8 @@ const (
 	KindClaim    Kind = "claim"    // the address
 	KindNodeKeys Kind = "keys"     // the node's ID
 	KindCluster  Kind = "cluster"  // "": there is only one
+
+	KindCertificate Kind = "certificate" // the host of a route
 )
 
 // Key identifies an item.
@@ -46,6 +48,8 @@ type Value struct {
 	Claim    *network.Claim   `json:",omitempty"`
 	NodeKeys *wireguard.Node  `json:",omitempty"`
 	Cluster  *Cluster         `json:",omitempty"`
+	// Certificate is the version of one. The directory has no keys, because nodes save it.
+	Certificate uint64 `json:",omitempty"`
 	// Attached has the endpoints that the store has given to a Node's containers without a task, by
 	// their IDs. Only managers know it.
 	Attached map[string][]traffic.Endpoint `json:"-"`
@@ -59,7 +63,7 @@ type Cluster struct {
 
 // gone reports whether v is the zero Value.
 func (v Value) gone() bool {
-	return v.Node == nil && v.Entry == nil && v.Service == nil && v.Claimant == nil && v.Claim == nil && v.NodeKeys == nil && v.Cluster == nil
+	return v.Node == nil && v.Entry == nil && v.Service == nil && v.Claimant == nil && v.Claim == nil && v.NodeKeys == nil && v.Cluster == nil && v.Certificate == 0
 }
 
 // Items are a directory, or a change of one. In a change, the zero Value removes an item, and

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"satld/executor"
+	"satld/gateway"
 	"satld/internal/host/platform"
 	"satld/network"
 	"satld/traffic"
@@ -79,6 +80,7 @@ func cleanup(ctx context.Context, cfg Config, graceful bool) (err error) {
 		}
 	}
 	for _, remove := range []func(context.Context) error{
+		func(ctx context.Context) error { return gateway.Stop(ctx, cfg.StateDir) },
 		func(ctx context.Context) error { return forward.Release(ctx, h.runtime) },
 		func(ctx context.Context) error { return resolver.Release(ctx, h.runtime) },
 		func(ctx context.Context) error {

@@ -64,6 +64,11 @@ type Config struct {
 
 	DashboardPasswordFile string `toml:"dashboard_password_file"`
 
+	GatewayHTTPAddr       string   `toml:"gateway_http_addr"`
+	GatewayHTTPSAddr      string   `toml:"gateway_https_addr"`
+	GatewayTrustedProxies []string `toml:"gateway_trusted_proxies"`
+	ACMEDirectory         string   `toml:"acme_directory"`
+
 	RegistryMirrors    []string `toml:"registry_mirrors"`
 	InsecureRegistries []string `toml:"insecure_registries"`
 	RegistryCerts      string   `toml:"registry_certs"`
@@ -104,6 +109,10 @@ func defaults(goos string) Config {
 		KeyRotation:  duration(wireguard.DefaultRotation.Every),
 		KeySettle:    duration(wireguard.DefaultRotation.Settle),
 		NodeHealth:   defaultNodeHealth(),
+
+		GatewayHTTPAddr:  ":80",
+		GatewayHTTPSAddr: ":443",
+		ACMEDirectory:    letsEncrypt,
 
 		ShutdownTimeout: duration(shutdown.DefaultTimeout),
 		ShutdownNotice:  duration(shutdown.DefaultNotice),
@@ -160,6 +169,10 @@ func (c *Config) register(f *pflag.FlagSet) {
 	f.StringVar(&c.DashboardAddr, "dashboard-addr", c.DashboardAddr, "serve the read-only dashboard on `host:port` (default: off)")
 	f.StringVar(&c.DashboardPasswordFile, passwordFlag, c.DashboardPasswordFile, "`path` of a file with the dashboard's password; the output and errors of tasks are shown only with one (default: none)")
 	f.StringVar(&c.AppsAddr, "apps-addr", c.AppsAddr, "serve the health of applications and published ports to load balancers on `host:port` (default: off)")
+	f.StringVar(&c.GatewayHTTPAddr, gatewayHTTPFlag, c.GatewayHTTPAddr, "serve the routes of services over HTTP on `address:port`, or off")
+	f.StringVar(&c.GatewayHTTPSAddr, gatewayHTTPSFlag, c.GatewayHTTPSAddr, "serve the routes of services over HTTPS on `address:port`, or off")
+	f.StringSliceVar(&c.GatewayTrustedProxies, "gateway-trusted-proxies", c.GatewayTrustedProxies, "`addresses` or networks of load balancers that may tell the gateway the address and scheme of their clients, separated by commas")
+	f.StringVar(&c.ACMEDirectory, "acme-directory", c.ACMEDirectory, "`URL` of the CA that signs the public host names of routes, or off; set the same value on all managers")
 	f.Var(&c.ShutdownTimeout, timeoutFlag, "`time` in which the node stops all containers when its machine shuts down")
 	f.Var(&c.ShutdownNotice, noticeFlag, "`time` that load balancers get to notice a shutdown before anything stops; at most half of --shutdown-timeout")
 	f.StringVar(&c.ZFSRoot, "zfs-root", c.ZFSRoot, "ZFS `dataset` for images, container roots and volumes, or off for plain copies (FreeBSD; default: the dataset mounted at --state-dir)")
@@ -229,7 +242,7 @@ var (
 // check returns an error that names the flag of the first invalid value.
 func (c Config) check() error {
 	_, registryErr := c.registries()
-	return cmp.Or(c.checkHost(), c.checkCgroupParent(), c.checkPools(), c.checkNetworks(), c.checkAddresses(), c.checkDashboard(), c.checkCluster(), c.checkLog(), c.checkShutdown(), c.NodeHealth.check(), registryErr)
+	return cmp.Or(c.checkHost(), c.checkCgroupParent(), c.checkPools(), c.checkNetworks(), c.checkAddresses(), c.checkDashboard(), c.checkGateway(), c.checkCluster(), c.checkLog(), c.checkShutdown(), c.NodeHealth.check(), registryErr)
 }
 
 // invalid returns the error for an invalid value of a flag.

@@ -35,6 +35,7 @@ import (
 	"satld/cmd/satld/internal/filterlimits"
 	"satld/cmd/satld/internal/reclaim"
 	"satld/executor"
+	"satld/gateway"
 	"satld/healthcheck"
 	"satld/internal/host/command"
 	"satld/internal/host/dnssockets"
@@ -83,6 +84,7 @@ type daemon struct {
 	deploys  history.Deploys
 	monitor  *healthcheck.Monitor
 	traffic  *traffic.Table
+	gateway  *gateway.Keeper
 	names    *resolver.Resolver
 	networks *announcedNetworks
 	peers    *overlayPeers
@@ -160,6 +162,9 @@ func runDaemon(ctx context.Context, cfg Config, logs *logs, read func() (Config,
 	d.shutdownLimits.Store(cfg.shutdownLimits())
 	d.checks = &recentFindings{check: d.findings, log: log}
 	d.openTraffic(ctx)
+	if err := d.openGateway(); err != nil {
+		return err
+	}
 	if err := d.openExecutor(ctx); err != nil {
 		return err
 	}
@@ -214,6 +219,7 @@ func (d *daemon) openTraffic(ctx context.Context) {
 		Network: func(id string) traffic.Network { return namedNetwork(d.host.networks, id) },
 		Known:   services.Named,
 		Lost:    func(addrs []netip.Addr) { d.exec.ResetConnections(addrs) },
+		Gateway: func(ctx context.Context) error { return d.gateway.Flush(ctx) },
 		Peers: func(ctx context.Context) error {
 			if c := d.cluster.Load(); c != nil {
 				return c.ConfirmTraffic(ctx)
@@ -273,11 +279,12 @@ func (d *daemon) openExecutor(ctx context.Context) (err error) {
 	return nil
 }
 
-// reportFaults adds the lasting failures of DNS and networks, the settings that are not applied, and what pf has found, to the labels of this node.
+// reportFaults adds the lasting failures of DNS, networks and the gateway, the settings that are not applied, and what pf has found, to the labels of this node.
 func (d *daemon) reportFaults(labels map[string]string) {
 	nodefault.Config.Report(labels, d.reloader.unapplied())
 	nodefault.DNS.Report(labels, d.names.Problem())
 	nodefault.Network.Report(labels, d.repairFailures.Lasting())
+	d.gateway.AddLabels(labels)
 	if filter := d.host.pf(); filter != nil {
 		filter.AddLabels(labels)
 	}
@@ -315,6 +322,7 @@ func (d *daemon) openCluster(ctx context.Context) error {
 		StateDir: d.cfg.StateDir, ListenAddr: d.cfg.ListenAddr, AdvertiseAddr: d.cfg.AdvertiseAddr, OwnAddress: d.host.networks.Owns,
 		Hostname: d.hostname, Executor: d.exec, Redescribe: d.redescribe, Logger: d.log, ForceNewCluster: d.cfg.ForceNewCluster, StartInactive: d.cfg.StartInactive,
 		Traffic: d.traffic, Reach: d.reach, Tunnels: d.host.networks, Senders: d.senders, KeyRotation: d.cfg.keyRotation(), NodeHealth: d.cfg.NodeHealth.settings(),
+		Gateway: d.gateway, ACMEDirectory: d.cfg.acmeDirectory(),
 		Overlay:     func(id string) bool { return namedNetwork(d.host.networks, id).Overlay },
 		OverlayPool: d.host.networks.Pools().Overlay, CertValidity: d.cfg.certValidity(),
 	})
@@ -341,7 +349,7 @@ func (d *daemon) openAPI() {
 	s := &served{networks: networkops.New(c, d.networks, d.exec, d.cfg.NetworkName, d.log), copier: imagecopy.New(c, d.log)}
 	volumes := &volumeops.Catalog{Cluster: c, Volumes: d.volumes, Containers: d.exec, NodeName: d.hostname, Log: d.log}
 	s.Server = api.New(api.Config{
-		Routes: d.traffic, Ruleset: d.host.ruleset(),
+		Routes: d.traffic, Ruleset: d.host.ruleset(), Gateway: d.gateway,
 		NetworkOps: s.networks, VolumeOps: &volumeops.Operator{Cluster: c, CopyImage: s.copier.Copy}, VolumeCatalog: volumes,
 		Apps: d.apps, Cluster: c, Containers: d.exec, Images: d.host.images, Volumes: d.volumes, Events: d.events,
 		Builder: d.builder, ImageUse: d.imageUse, Registries: d.host.registries, Ports: d.ports, Shutdown: d.shutDown, ShutdownProgress: d.shutdownProgress, Reload: d.reloader.request,
@@ -367,6 +375,7 @@ func (d *daemon) run(ctx context.Context) error {
 	lower, lowerCtx := errgroup.WithContext(lowerParent)
 	lower.Go(func() error { return d.monitor.Run(lowerCtx) })
 	lower.Go(func() error { return d.traffic.Run(lowerCtx) })
+	lower.Go(func() error { return d.gateway.Run(lowerCtx) })
 	lower.Go(func() error { return d.names.Run(lowerCtx) })
 	lower.Go(func() error { return d.peers.run(lowerCtx) })
 	lower.Go(func() error { return d.senders.Run(lowerCtx) })

@@ -21,6 +21,7 @@ import (
 	"github.com/moby/sys/reexec"
 	"github.com/spf13/pflag"
 
+	"satld/gateway"
 	"satld/internal/host/dnssockets"
 	"satld/internal/host/platform"
 	"satld/internal/host/priority"
@@ -90,6 +91,11 @@ func run(args []string, stdout, stderr io.Writer) int {
 		protect()
 		debug.FreeOSMemory() // what only the start needed
 		return exitStatus(wireguard.Process(args[1:]), stderr)
+	case gateway.Command: // started by the daemon, not by users
+		protect()
+		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+		defer stop()
+		return exitStatus(gateway.Main(ctx), stderr)
 	case "version", "--version", "-v":
 		fmt.Fprintf(stdout, "satld version %s, build %s\n", version, cmp.Or(commit, release.Commit()))
 		return exitOK

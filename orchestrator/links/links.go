@@ -13,6 +13,7 @@ import (
 
 	"satld/internal/model/depends"
 	"satld/internal/model/dockerlabel"
+	"satld/internal/model/route"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 	"satld/network"
@@ -84,13 +85,13 @@ func Neighbours(tx store.ReadTx, s *api.Service) (all []*api.Service) {
 }
 
 // Fronted reports whether another service seems to pass requests on to this one, as a proxy does. That is a neighbour
-// which publishes a port or uses this service, and which this service does not use itself.
+// which has a published port or a route or uses this service, and which this service does not use itself.
 func Fronted(tx store.ReadTx, s *api.Service) bool {
 	return slices.ContainsFunc(Neighbours(tx, s), func(other *api.Service) bool {
 		if other.Spec.Task.GetContainer() == nil || traits.LifetimeOf(&other.Spec).IsJob() {
 			return false
 		}
-		publishes := other.Endpoint != nil && len(other.Endpoint.Ports) > 0
+		publishes := other.Endpoint != nil && len(other.Endpoint.Ports) > 0 || route.In(other.Spec.Annotations.Labels)
 		return (publishes || uses(tx, other, s)) && !uses(tx, s, other)
 	})
 }

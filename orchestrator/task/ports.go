@@ -12,6 +12,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/condition"
 	"satld/internal/model/policy"
+	"satld/internal/model/route"
 	"satld/internal/model/traits"
 	"satld/internal/util/loop"
 )
@@ -20,7 +21,12 @@ import (
 // Databases do so while they create their files.
 const wrongAddressLimit = 30 * time.Second
 
-// HasClosedPort reports whether nothing accepts clients at one of a task's published ports.
+// IsOffered reports whether a task has a published port or a route.
+func IsOffered(t *api.Task) bool {
+	return t.Endpoint != nil && len(t.Endpoint.Ports) > 0 || route.In(t.ServiceAnnotations.Labels)
+}
+
+// HasClosedPort reports whether nothing accepts clients at one of a task's published ports, or at that of its routes.
 func HasClosedPort(t *api.Task) bool {
 	r := condition.Of(t).Ports
 	return r != nil && len(r.Closed) > 0
@@ -32,21 +38,25 @@ func ClosedPortsMatter(t *api.Task, fronted bool) bool {
 	if !HasClosedPort(t) || traits.TaskLifetime(t).IsJob() {
 		return false
 	}
+	r := condition.Of(t).Ports
+	if r.HasRoute() {
+		return true
+	}
 	// With these rights it may pass packets on, which needs no socket.
 	routes := func(c string) bool { return c == "ALL" || strings.HasSuffix(c, "NET_ADMIN") }
 	if c := t.Spec.GetContainer(); c != nil && slices.ContainsFunc(c.CapabilityAdd, routes) {
 		return false
 	}
-	r := condition.Of(t).Ports
 	if fronted && r.WrongTarget() {
 		return false // its clients may come through the other service, and advice would publish it past that
 	}
 	return !r.Some || r.Closed[0].Bound != condition.Nowhere || len(r.Instead) > 0
 }
 
-// Refuses reports whether a task accepts clients at none of its published ports, and has no others.
+// Refuses reports whether a task accepts clients at none of its published ports and has no others, or none of its routes.
 func Refuses(t *api.Task, fronted bool) bool {
-	return ClosedPortsMatter(t, fronted) && !condition.Of(t).Ports.Some
+	r := condition.Of(t).Ports
+	return ClosedPortsMatter(t, fronted) && (!r.Some || r.HasRoute())
 }
 
 // ClosedSince returns since when a task has had a closed port, and by when it should have opened that.

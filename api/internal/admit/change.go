@@ -73,7 +73,7 @@ func (c *Change) admit(ctx context.Context) error {
 		return err
 	}
 	for _, step := range []func() error{
-		c.admitAddresses, c.checkLinuxNodes, complete, c.checkPortNodes, c.admitRelations, resolveNetworks, c.convert, c.checkCanaries,
+		c.admitAddresses, c.checkLinuxNodes, complete, c.checkPortNodes, c.admitRoutes, c.admitRelations, resolveNetworks, c.convert, c.checkCanaries,
 	} {
 		if err := step(); err != nil {
 			return err
@@ -101,6 +101,9 @@ func (k *Checker) Complete(ctx context.Context, spec *swarm.ServiceSpec, current
 }
 
 func (k *Checker) complete(ctx context.Context, spec *swarm.ServiceSpec, current *api.Service, purpose Purpose) (Result, error) {
+	if err := placeRouteLabels(spec, current); err != nil {
+		return Result{}, err
+	}
 	t := k.derivationOf(spec, current)
 	t.replaces = purpose.takesDefaults() && t.awaitsReplacement() && k.replacesTasks(ctx, *spec, current)
 	ofDefaults := t.apply()

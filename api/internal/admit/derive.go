@@ -17,6 +17,7 @@ import (
 	"satld/internal/model/facts"
 	"satld/internal/model/policy"
 	"satld/internal/model/remedy"
+	"satld/internal/model/route"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 	"satld/swarmspec"
@@ -113,6 +114,8 @@ func (t derivation) derives(level policy.Level) policy.Settings {
 		return 0
 	case !chosen && policy.Of(t.cluster).Level == policy.Full:
 		return level.Derives() | policy.OfRollouts | policy.OfTraffic
+	case level == policy.SafeRollouts && route.In(t.Labels): // only an ejection frees the requests that wait for a task that hangs
+		return level.Derives() | policy.Eject
 	}
 	return level.Derives()
 }

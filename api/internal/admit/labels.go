@@ -28,6 +28,7 @@ import (
 	"satld/internal/model/policy"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/restart"
+	"satld/internal/model/route"
 	"satld/internal/model/taskopts"
 	"satld/internal/model/traits"
 	"satld/internal/model/volumeapi"
@@ -46,7 +47,7 @@ const jailPrefix = "satl.jail."
 
 // ownPrefixes are the prefixes of satld's labels. Unknown labels with such a prefix
 // are refused.
-var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.bind.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", orchestrator.LabelOverdue, jobrun.LabelTimeout, restart.LabelMaxDelay, restart.LabelResetAfter, platform.ImageLabel, jailPrefix, policy.Label, taskopts.Label, volumeapi.LabelShared}
+var ownPrefixes = []string{healthcheck.LabelPrefix, healthcheck.ReadyPrefix, apps.LabelPrefix, "satl.traffic.", "satl.publish.", "satl.dns.", "satl.bind.", "satl.schedule", "satl.start.", "satl.stop.", "satl.rebalance", "satl.update.", orchestrator.LabelOverdue, jobrun.LabelTimeout, restart.LabelMaxDelay, restart.LabelResetAfter, platform.ImageLabel, jailPrefix, policy.Label, taskopts.Label, volumeapi.LabelShared, route.Label}
 
 // serviceLabels maps each label of services to a function that returns what is wrong
 // with its value ("must be ..."), or "". Packages healthcheck and jail check the labels
@@ -67,6 +68,7 @@ var serviceLabels = map[string]func(value string) string{
 	healthcheck.LabelReplaceParallelism: checkParallelism,
 	healthcheck.LabelRequires:           checkedTogether,
 	swarmspec.LabelProxyProtocol:        oneOf("v2"),
+	route.Label:                         checkRoutes,
 	portaddr.Label:                      checkedTogether,
 	jobrun.LabelSchedule:                checkSchedule,
 	jobrun.LabelMissed:                  oneOf("run", "skip"),
@@ -250,7 +252,7 @@ func ownLabels(labels map[string]string) []string {
 // isContainerLabel reports whether a label belongs on containers.
 func isContainerLabel(name string) bool {
 	switch name {
-	case platform.ImageLabel, executor.LabelStopCommand, taskopts.Label:
+	case platform.ImageLabel, executor.LabelStopCommand, taskopts.Label, route.LabelPort:
 		return true
 	case jailPrefix:
 		return false
@@ -308,11 +310,11 @@ const (
 
 // knownLabels are the labels of services and containers. One that ends in a dot is a prefix.
 var knownLabels = slices.Concat(healthcheck.Labels(), healthcheck.ReadyLabels(), slices.Sorted(maps.Keys(serviceLabels)),
-	[]string{apps.LabelHealth, apps.LabelFile, platform.ImageLabel, executor.LabelStopCommand, taskopts.Label, jailPrefix})
+	[]string{apps.LabelHealth, apps.LabelFile, platform.ImageLabel, executor.LabelStopCommand, taskopts.Label, route.LabelPort, jailPrefix})
 
 // serviceLabelWarnings warns about misspelled or misplaced labels of a service and of its containers.
 func serviceLabelWarnings(spec *swarm.ServiceSpec) []string {
-	warnings := slices.Concat(labelWarnings(spec.Labels, misspelled), labelWarnings(spec.TaskTemplate.ContainerSpec.Labels, misspelled))
+	warnings := slices.Concat(labelWarnings(spec.Labels, misspelled), labelWarnings(spec.TaskTemplate.ContainerSpec.Labels, misspelled), unusedPortWarnings(spec))
 	if why := unreadStatusFile(spec); why != "" {
 		warnings = append(warnings, fmt.Sprintf("the file of label %s is not read: %s", apps.LabelFile, why))
 	}
@@ -360,7 +362,7 @@ func IgnoredLabels(labels map[string]string) []string {
 // runLabelWarnings warns about labels of a container of `run` that are misspelled, or only work in a service.
 func runLabelWarnings(labels map[string]string) []string {
 	return labelWarnings(labels, func(name string) string {
-		if serviceLabels[name] != nil || name == platform.ImageLabel || name == taskopts.Label {
+		if serviceLabels[name] != nil || name == platform.ImageLabel || name == taskopts.Label || name == route.LabelPort {
 			return "it is only for services"
 		}
 		return misspelled(name)

@@ -22,6 +22,7 @@ import (
 	"satld/internal/model/portaddr"
 	"satld/internal/model/refusal"
 	"satld/internal/model/remedy"
+	"satld/internal/model/route"
 	"satld/internal/util/fault"
 	"satld/swarmspec"
 )
@@ -58,7 +59,7 @@ func Spec(spec *swarm.ServiceSpec, images Images) (Result, error) {
 		{"", admitRuntime}, {"", admitName}, {"", admitServiceLabels}, {keyServiceLabels, admitScheduling}, {keyServiceLabels, admitCanaries}, {"labels", admitRequires},
 		{"", admitContainer}, {"volumes", admitMounts}, {"deploy.resources", admitResources},
 		{"deploy.restart_policy", admitRestart}, {keyServiceLabels, admitBackoff}, {"deploy.placement", admitPlacement}, {"logging", admitLogDriver}, {"ports", admitPorts},
-		{"ports", admitPortAddresses},
+		{"ports", admitPortAddresses}, {keyContainerLabels, admitRouteSettings},
 	} {
 		if err := c.check(spec); err != nil {
 			return Result{}, inStack(spec, under(c.key, err))
@@ -114,7 +115,7 @@ func admitHealth(spec *swarm.ServiceSpec, images Images) (Result, error) {
 // probeSpec returns what declares the probe of a service.
 func probeSpec(spec *swarm.ServiceSpec) healthcheck.Spec {
 	c := spec.TaskTemplate.ContainerSpec
-	return healthcheck.Spec{Healthcheck: c.Healthcheck, Labels: c.Labels, TargetPort: firstPort(spec), Guesses: guess.In(spec.Labels)}
+	return healthcheck.Spec{Healthcheck: c.Healthcheck, Labels: c.Labels, TargetPort: firstPort(spec), Guesses: guess.In(spec.Labels), RouteHost: route.FirstHost(spec.Labels)}
 }
 
 // firstPort returns the first target port of a service, or 0.

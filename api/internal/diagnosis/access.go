@@ -63,7 +63,7 @@ func listeningInVain(in *Input, failedID string) (found *api.Task) {
 
 // canIgnoreProbe reports whether the service has one probe, whose other settings allow the action none.
 func canIgnoreProbe(in *Input) bool {
-	spec := healthcheck.SpecOf(&api.Task{Spec: in.Service.Spec.Task, Endpoint: in.Service.Endpoint})
+	spec := healthcheck.SpecOf(in.modelTask())
 	labels := map[string]string{}
 	maps.Copy(labels, spec.Labels)
 	labels[healthcheck.LabelPrefix+"action"] = healthcheck.None.String()

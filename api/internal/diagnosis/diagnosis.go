@@ -70,7 +70,7 @@ func examine(in *Input) *exam {
 	x := &exam{Input: in, d: satl.Diagnosis{
 		ID: svc.ID, Name: in.name(), Stack: svc.Spec.Annotations.Labels[dockerlabel.Stack], Needs: in.Needs,
 		Image: objects.ImageOf(svc.Spec.Task), Version: objects.ServiceVersion(svc), Job: svc.JobStatus != nil,
-		Rollout: rolloutOf(in), Canaries: in.canaries(), NextRun: nextRun(in), Ports: publishedPorts(svc), Verdict: in.verdict,
+		Rollout: rolloutOf(in), Canaries: in.canaries(), NextRun: nextRun(in), Ports: publishedPorts(svc), Routes: routeURLs(in), Verdict: in.verdict,
 	}}
 	x.replicas, x.trials = in.slots(x.d.Canaries != nil)
 	x.count()

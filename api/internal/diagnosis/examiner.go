@@ -175,6 +175,9 @@ func (x Examiner) read(ids []string, now time.Time) (inputs []Input, nodes map[s
 			if in.Served, err = served.Of(tx, svc.ID); err != nil {
 				x.Log.Warn("cannot read whether service has served", "service", in.name(), "err", err)
 			}
+			if in.certificates, err = readCertificates(in, tx); err != nil {
+				x.Log.Warn("cannot read the certificates of service", "service", in.name(), "err", err)
+			}
 			inputs = append(inputs, *in)
 		}
 	})

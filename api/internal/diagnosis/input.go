@@ -13,6 +13,7 @@ import (
 	"satld/api/internal/served"
 	"satld/api/satl"
 	"satld/cluster/objects"
+	"satld/cluster/sitecerts"
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/model/condition"
@@ -42,21 +43,22 @@ type Input struct {
 	IgnoredLabels []string          // warnings about misspelled ones
 	Undone        uint64            // see readUndone
 
-	watches     map[string]orchestrator.Watch // of a selected service
-	described   string                        // likewise
-	verdict     *satl.Verdict                 // likewise
-	onlyTask    string                        // see Examiner.Failures
-	upSince     map[string]time.Time          // see readUpSince
-	servers     []server                      // see addServers
-	neighbours  neighbours                    // see readNeighbours
-	apart       *problem.Problem              // see readApart
-	awaitedPeer *problem.Problem              // see readAwaitedPeer
-	recent      recentDeploy                  // see readRecentDeploy
-	undid       undone                        // see readUndone
-	conversion  *orchestrator.Conversion
-	fronted     bool // see links.Fronted
-	hidden      bool // see hiddenFromPeers
-	local       bool // made from this node's containers, which lack most of the spec
+	watches      map[string]orchestrator.Watch // of a selected service
+	described    string                        // likewise
+	verdict      *satl.Verdict                 // likewise
+	onlyTask     string                        // see Examiner.Failures
+	upSince      map[string]time.Time          // see readUpSince
+	servers      []server                      // see addServers
+	neighbours   neighbours                    // see readNeighbours
+	apart        *problem.Problem              // see readApart
+	awaitedPeer  *problem.Problem              // see readAwaitedPeer
+	recent       recentDeploy                  // see readRecentDeploy
+	undid        undone                        // see readUndone
+	conversion   *orchestrator.Conversion
+	certificates []sitecerts.Record // of the hosts of its routes
+	fronted      bool               // see links.Fronted
+	hidden       bool               // see hiddenFromPeers
+	local        bool               // made from this node's containers, which lack most of the spec
 }
 
 // Record is the record of a failed deploy.

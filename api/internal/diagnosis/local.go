@@ -21,6 +21,7 @@ import (
 	"satld/healthcheck"
 	"satld/internal/model/condition"
 	"satld/internal/model/replica"
+	"satld/internal/model/route"
 	"satld/internal/model/stacks"
 	"satld/internal/model/traits"
 	"satld/internal/util/fault"
@@ -148,6 +149,9 @@ func taskOf(c executor.Snapshot) *api.Task {
 		}
 	}
 	t.Endpoint.Spec.Ports = t.Endpoint.Ports
+	if c.RouteHost != "" { // its probe may have no other port
+		t.ServiceAnnotations.Labels = map[string]string{route.Label: c.RouteHost}
+	}
 	if c.Condition.Stop == condition.Ended { // so exit code 0 is no failure
 		t.Spec.Restart = &api.RestartPolicy{Condition: api.RestartOnNone}
 	}

@@ -33,6 +33,7 @@ func (x *exam) notes() (notes []satl.Note) {
 	for _, rule := range []func(*exam) remarks{
 		missingAddresses,
 		sharedPorts,
+		failingRenewals,
 		unusedPort,
 		doubtfulHealthLabel,
 		avoidedNodes,
@@ -260,7 +261,7 @@ func missingProbe(x *exam) (all remarks) {
 	unprobed := func(_ *api.Task, c condition.Condition) bool {
 		return c.Unprobed && c.Advisory.Finding == advisory.Unwatched
 	}
-	spec := healthcheck.SpecOf(&api.Task{Spec: x.Service.Spec.Task, Endpoint: x.Service.Endpoint})
+	spec := healthcheck.SpecOf(x.modelTask())
 	if !x.d.Job && x.d.Desired > 0 && (x.firstRunning(unprobed) != nil || lacksProbe(spec)) {
 		advice := problem.AddAnyProbe.With(given{Replaces: probeCommandKeys(x.Input)})
 		if e := x.Service.Endpoint; e != nil && len(e.Ports) == 1 && e.Ports[0].Protocol == api.ProtocolTCP && !slices.ContainsFunc(x.Tasks, task.HasClosedPort) {

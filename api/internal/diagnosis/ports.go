@@ -3,6 +3,8 @@
 package diagnosis
 
 import (
+	"slices"
+
 	"github.com/moby/swarmkit/v2/api"
 
 	"satld/api/internal/diagnosis/internal/problem"
@@ -19,7 +21,7 @@ func closedPorts(in *Input, t *api.Task) *trouble {
 	}
 	since, due := task.ClosedSince(t, in.Now)
 	early := in.Now.Before(due)
-	if early && condition.Of(t).Ports.Some {
+	if early && !in.refuses(t) {
 		return noTrouble
 	}
 	return &trouble{since: since, tentative: early, explain: func() *problem.Problem { return in.about(t, closedPort(in, t)) }}
@@ -28,6 +30,9 @@ func closedPorts(in *Input, t *api.Task) *trouble {
 // closedPort explains the first of a task's closed ports.
 func closedPort(in *Input, t *api.Task) *problem.Problem {
 	r := condition.Of(t).Ports
+	if i := slices.IndexFunc(r.Closed, condition.ClosedPort.OfRoute); i >= 0 {
+		return closedRoute(in, r.Closed[i], r.Instead)
+	}
 	first := r.Closed[0]
 	p, f := in.has(), given{Closed: first, Port: first.Target, Target: first.Published, Ports: r.Instead}
 	switch {

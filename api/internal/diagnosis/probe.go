@@ -28,12 +28,17 @@ func ProbeOf(t *api.Task) (healthcheck.Settings, bool) {
 	return p.Settings, err == nil && p.Probed
 }
 
+// modelTask returns as much of the service's next task as decides its probes.
+func (in *Input) modelTask() *api.Task {
+	return &api.Task{Spec: in.Service.Spec.Task, ServiceAnnotations: in.Service.Spec.Annotations, Endpoint: in.Service.Endpoint}
+}
+
 // probed reports whether the service has a probe. Only a task that has run knows whether it inherits one from its image.
 func (in *Input) probed() bool {
 	if slices.ContainsFunc(in.Tasks, func(t *api.Task) bool { return condition.Of(t).Unprobed && !in.outdated(t) }) {
 		return false
 	}
-	_, probed := ProbeOf(&api.Task{Spec: in.Service.Spec.Task, ServiceAnnotations: in.Service.Spec.Annotations, Endpoint: in.Service.Endpoint})
+	_, probed := ProbeOf(in.modelTask())
 	return probed
 }
 
@@ -41,7 +46,10 @@ func (in *Input) probed() bool {
 func settingsFor(t *api.Task, e healthcheck.Evidence) healthcheck.Settings {
 	p, _ := healthcheck.Resolve(healthcheck.SpecOf(t)) // valid when it was created
 	if e.Readiness && p.Ready != nil {
-		return p.Ready.Settings
+		p = *p.Ready
+	}
+	if p.Settings.Kind == healthcheck.HTTP {
+		p.Settings.Port = cmp.Or(p.Settings.Port, condition.Of(t).RoutePort)
 	}
 	return p.Settings
 }

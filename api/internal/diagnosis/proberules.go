@@ -98,6 +98,10 @@ func (f failingProbe) compareSockets(p *problem.Problem, port uint16, inside boo
 		}
 	}
 	switch probed := (given{Port: port, Ports: others}); {
+	case port == 0 && f.Kind == healthcheck.HTTP && len(slices.Compact(slices.Clone(others))) > 1:
+		p.Instead(problem.ProbePortUnclear.With(probed), problem.ChooseRoutePort)
+	case port == 0 && f.Kind == healthcheck.HTTP && len(others) == 0 && len(local) > 0:
+		p.Instead(problem.OnlyLoopback.With(given{Port: local[0]}))
 	case port == 0, len(f.e.Listening) == 0, slices.Contains(onPort, healthcheck.Listener{Port: port}):
 	case inside && len(onPort) > 0:
 		if !slices.ContainsFunc(onPort, func(l healthcheck.Listener) bool { return !l.IPv6Only }) {

@@ -12,8 +12,10 @@ import (
 
 	"satld/api/internal/diagnosis/internal/problem"
 	"satld/healthcheck"
+	"satld/internal/model/condition"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/remedy"
+	"satld/internal/model/route"
 )
 
 // portLabels are the settings that name the port of a probe.
@@ -49,6 +51,10 @@ func useOpenPort(t *api.Task, closed uint16, open []uint16) []problem.Statement 
 		if spec.Labels[alias] == fmt.Sprint(closed) {
 			changes = append(changes, remedy.Change{Setting: remedy.ProbePort, Value: fmt.Sprint(port), Replaces: []string{"label " + alias}})
 		}
+	}
+	routed := spec.RouteHost != "" && condition.Of(t).RoutePort == closed
+	if routed && (len(changes) == 0 || route.PortIn(spec.Labels) == closed) {
+		changes = append(changes, remedy.RoutePort.To(fmt.Sprint(port)))
 	}
 	probes, _ := healthcheck.Resolve(spec) // valid when it was created
 	if slices.ContainsFunc(probes.All(), func(s healthcheck.Settings) bool {

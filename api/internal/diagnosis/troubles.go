@@ -36,8 +36,8 @@ func (x *exam) findTroubles() (all []*trouble) {
 		add(firstOf(x, pausedRollout, missingTasks, slowRollout, endedServer))
 	}
 	add(lostPort(x.Input), blockedPort(x.Input))
-	if len(all) == 0 { // a deploy waits for the others, and not for this one
-		add(droppedTraffic(x.Input))
+	if len(all) == 0 { // a deploy waits for the others, and not for these
+		add(firstOf(x.Input, droppedTraffic, failingRoute))
 	}
 	return all
 }

@@ -10,6 +10,7 @@ import (
 
 	"satld/api/internal/httpx"
 	"satld/internal/model/condition"
+	"satld/internal/model/route"
 	"satld/swarmspec"
 	"satld/traffic/redirect"
 )
@@ -40,10 +41,17 @@ type Ruleset interface {
 	Blocked() []redirect.Key
 }
 
+// Gateway is the gateway of this node. *gateway.Keeper implements it.
+type Gateway interface {
+	// Await waits until it serves some routes. The error is that of ctx, or else says why it cannot.
+	Await(ctx context.Context, routes []route.Route) error
+}
+
 // question is what a manager asks a node.
 type question struct {
-	Stopping []string // the IDs of tasks that should get no traffic
-	Review   bool     // the last audit of the ruleset may be too old
+	Stopping []string      // the IDs of tasks that should get no traffic
+	Review   bool          // the last audit of the ruleset may be too old
+	Routes   []route.Route `json:",omitempty"` // that the gateway should serve
 }
 
 // report is the answer of a node.
@@ -54,6 +62,9 @@ type report struct {
 	Lasting bool           // writes have failed for long
 	Problem string         // see Ruleset
 	Blocked []redirect.Key // likewise
+
+	GatewayBehind  bool   `json:",omitempty"` // it lacks one of the routes
+	GatewayFailure string `json:",omitempty"` // why it cannot serve them
 }
 
 // NodeRoutes registers the route that this node serves to managers.
@@ -77,6 +88,13 @@ func (h *Handler) report(ctx context.Context, q question) (r report, err error) 
 	r.Behind = h.Table.Flush(flushing) != nil
 	if lasting, err := h.Table.WriteFailure(); err != nil {
 		r.Behind, r.Failure, r.Lasting = true, fmt.Sprintf("%.*s", maxFailure, err), lasting
+	}
+	if h.Gateway != nil && !r.Behind {
+		if err := h.Gateway.Await(flushing, q.Routes); err != nil && flushing.Err() != nil {
+			r.GatewayBehind = true
+		} else if err != nil {
+			r.GatewayFailure = err.Error()
+		}
 	}
 	if h.Ruleset == nil || r.Behind {
 		return r, nil

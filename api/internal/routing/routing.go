@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
-// Package routing finds out whether the packet filters of the nodes hold the present rules of some services. A command
+// Package routing finds out whether the packet filters and gateways of the nodes hold the present rules of some services. A command
 // succeeds only after that.
 //
 // The store cannot tell: the waits of starts and stops are limited, and a node that has no task of a service
@@ -19,11 +19,13 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/moby/swarmkit/v2/api"
+	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/api/internal/httpx"
 	"satld/api/satl"
 	"satld/cluster/nodeapi"
 	"satld/cluster/objects"
+	"satld/cluster/sitecerts"
 	"satld/internal/host/platform"
 	"satld/internal/model/reason"
 	"satld/internal/util/fault"
@@ -44,12 +46,14 @@ type Cluster interface {
 type Handler struct {
 	Cluster Cluster
 	Table   Table
+	Gateway Gateway // may be nil
 	Ruleset Ruleset // nil unless pf redirects
 	Log     *slog.Logger
 }
 
-// Routes registers the route.
+// Routes registers the routes.
 func (h *Handler) Routes(r httpx.Router) {
+	r.ManagersOnly().Get("/satl/v1/routing/ca", h.authority)
 	asking := make(httpx.Turns, 2*httpx.LargeRequests)
 	r.ManagersOnly().Get("/satl/v1/routing", asking.Serve(h.routing))
 }
@@ -76,6 +80,16 @@ func (h *Handler) routing(w http.ResponseWriter, r *http.Request) error {
 	return httpx.WriteJSON(w, http.StatusOK, satl.Routing{Obstacles: append([]satl.Obstacle{}, obstacles...)})
 }
 
+// authority serves the certificate of the CA that signs the private host names of routes.
+func (h *Handler) authority(w http.ResponseWriter, _ *http.Request) (err error) {
+	var root []byte
+	h.Cluster.Store().View(func(tx store.ReadTx) { root, err = sitecerts.Root(tx) })
+	if err == nil && root == nil {
+		err = fault.NotFound("the cluster has no CA for routes yet: it creates one for the first route with HTTPS")
+	}
+	return httpx.Result(w, satl.RouteCA{Certificate: string(root)}, err)
+}
+
 // Known returns the obstacles of a service that this manager knows without asking other nodes.
 func (h *Handler) Known(ctx context.Context, serviceID string) ([]satl.Obstacle, error) {
 	s := readScope(h.Cluster.Store(), []string{serviceID})
@@ -96,7 +110,11 @@ func (h *Handler) ofOwnNode(ctx context.Context, s scope, review bool) ([]satl.O
 	if len(s.services[self]) == 0 {
 		return nil, nil
 	}
-	own, err := h.report(ctx, question{Stopping: s.stopping(), Review: review})
+	q := question{Stopping: s.stopping(), Review: review}
+	if review { // a list of tasks must not wait for the gateway
+		q.Routes = s.routes
+	}
+	own, err := h.report(ctx, q)
 	if err != nil {
 		return nil, fmt.Errorf("check the packet filter: %w", err)
 	}
@@ -106,7 +124,7 @@ func (h *Handler) ofOwnNode(ctx context.Context, s scope, review bool) ([]satl.O
 func (h *Handler) ofOtherNodes(ctx context.Context, s scope) []satl.Obstacle {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	q := question{Stopping: s.stopping(), Review: true}
+	q := question{Stopping: s.stopping(), Review: true, Routes: s.routes}
 	found, errs := nodeapi.AskEach(h.Cluster, h.otherNodes(s), func(n nodeapi.Node) ([]satl.Obstacle, error) {
 		var told report
 		err := n.Ask(ctx, http.MethodPost, nodePath, nil, q, &told)

@@ -12,6 +12,7 @@ import (
 	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/internal/model/reason"
+	"satld/internal/model/route"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
 	"satld/network"
@@ -24,10 +25,11 @@ type scope struct {
 	nodes    map[string]*api.Node      // those that are up, by ID
 	services map[string][]*api.Service // by the ID of such a node
 	old      []*api.Task               // were told to stop, and have not ended
+	routes   []route.Route             // of all the services
 }
 
 // readScope returns the scope of the services with the given IDs. A service has rules on the nodes of its tasks, on those
-// of the other tasks in its networks, and with a port in the routing mesh on all.
+// of the other tasks in its networks, and with a route or a port in the routing mesh on all.
 func readScope(from *store.MemoryStore, ids []string) scope {
 	s := scope{nodes: map[string]*api.Node{}, services: map[string][]*api.Service{}}
 	from.View(func(tx store.ReadTx) {
@@ -56,7 +58,9 @@ func (s *scope) add(tx store.ReadTx, svc *api.Service) {
 			s.old = append(s.old, t)
 		}
 	}
-	everywhere := svc.Endpoint != nil && slices.ContainsFunc(svc.Endpoint.Ports, func(p *api.PortConfig) bool { return p.PublishMode == api.PublishModeIngress })
+	routes := route.Of(svc.Spec.Annotations.Labels)
+	s.routes = append(s.routes, routes...)
+	everywhere := len(routes) > 0 || swarmspec.Publishes(svc.Endpoint, api.PublishModeIngress)
 	mayHaveClientsElsewhere := len(hosts) > 0 && len(hosts) < len(s.nodes)
 	if mayHaveClientsElsewhere && !everywhere {
 		addNeighbours(tx, svc, hosts)
@@ -107,6 +111,7 @@ func (s scope) obstacles(nodeID string, r report) []satl.Obstacle {
 	outdated := slices.DeleteFunc(slices.Clone(concerned), func(svc *api.Service) bool {
 		return !slices.ContainsFunc(s.old, func(t *api.Task) bool { return t.ServiceID == svc.ID && slices.Contains(r.Serving, t.ID) })
 	})
+	routed := slices.DeleteFunc(slices.Clone(concerned), func(svc *api.Service) bool { return !route.In(svc.Spec.Annotations.Labels) })
 	switch {
 	case r.Lasting:
 		return one(satl.FilterFails, concerned, "node %s cannot write its packet filter, and keeps trying: %s", node, r.Failure)
@@ -118,6 +123,10 @@ func (s scope) obstacles(nodeID string, r report) []satl.Obstacle {
 		return one(satl.FilterFails, concerned, "on node %s, %s", node, r.Problem)
 	case len(blocked) > 0:
 		return one(satl.FilterFails, blocked, "on node %s, %s", node, r.Problem)
+	case r.GatewayFailure != "":
+		return one(satl.FilterFails, routed, "the gateway of node %s does not serve the routes: %s; free the port, or move the gateway in satld.toml", node, r.GatewayFailure)
+	case r.GatewayBehind:
+		return one(satl.FilterBehind, routed, "the gateway of node %s does not have the routes yet", node)
 	case len(outdated) > 0:
 		return one(satl.OldTaskServes, outdated, "node %s still sends connections to a task that is to stop", node)
 	}

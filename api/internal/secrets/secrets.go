@@ -16,6 +16,7 @@ import (
 	"satld/api/internal/httpx"
 	"satld/cluster/access"
 	"satld/cluster/objects"
+	"satld/cluster/sitecerts"
 	"satld/internal/util/fault"
 )
 
@@ -190,6 +191,9 @@ func secrets(control func() api.ControlClient, founder access.Founder) *payload[
 		admit: func(r *http.Request, in swarm.SecretSpec) error {
 			if in.Driver != nil {
 				return fault.NotSupported("secret drivers are not supported")
+			}
+			if err := sitecerts.CheckSecret(in.Labels, in.Data); err != nil {
+				return fault.AsInvalid(err)
 			}
 			return admitTemplating(r, "secret", in.Templating)
 		},

@@ -189,7 +189,7 @@ func (l limited) CreateService(ctx context.Context, r *api.CreateServiceRequest)
 		if r.Spec == nil {
 			return nil
 		}
-		return cmp.Or(limits.CheckServices(tx, r.Spec), checkPorts(nil, r.Spec, storepeek.EachService(tx)))
+		return cmp.Or(limits.CheckServices(tx, r.Spec), checkClaims(nil, r.Spec, storepeek.EachService(tx)))
 	})
 }
 
@@ -203,7 +203,7 @@ func (l limited) UpdateService(ctx context.Context, r *api.UpdateServiceRequest)
 		if r.Rollback == api.UpdateServiceRequest_PREVIOUS && old.PreviousSpec != nil {
 			next = old.PreviousSpec
 		}
-		return cmp.Or(limits.CheckServices(tx, next), checkPorts(old, next, storepeek.EachService(tx)))
+		return cmp.Or(limits.CheckServices(tx, next), checkClaims(old, next, storepeek.EachService(tx)))
 	})
 }
 

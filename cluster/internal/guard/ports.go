@@ -3,6 +3,7 @@
 package guard
 
 import (
+	"cmp"
 	"iter"
 	"reflect"
 	"slices"
@@ -12,7 +13,28 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/internal/model/portaddr"
+	"satld/internal/model/route"
 )
+
+// checkClaims refuses a spec with a port or a route of another service. old is nil for a new service.
+func checkClaims(old *api.Service, spec *api.ServiceSpec, services iter.Seq[*api.Service]) error {
+	return cmp.Or(checkPorts(old, spec, services), checkRoutes(old, spec, services))
+}
+
+func checkRoutes(old *api.Service, spec *api.ServiceSpec, services iter.Seq[*api.Service]) error {
+	old = cmp.Or(old, &api.Service{})
+	err := route.CheckFree(old.Spec.Annotations.Labels, spec.Annotations.Labels, func(yield func(string, map[string]string) bool) {
+		for other := range services {
+			if other.ID != old.ID && !yield(other.Spec.Annotations.Name, other.Spec.Annotations.Labels) {
+				return
+			}
+		}
+	})
+	if err != nil {
+		return status.Error(codes.InvalidArgument, err.Error())
+	}
+	return nil
+}
 
 // checkPorts refuses a spec whose ports overlap each other, or those of other services. It replaces
 // SwarmKit's check, which knows no addresses, and keeps its words. old is nil for a new service.

@@ -93,7 +93,7 @@ func (w *stackWriter) servicesAfter(yield func(*api.Service) bool) {
 // write creates or updates a service, after SwarmKit has done so in a copy of what it reads.
 func (w *stackWriter) write(ctx context.Context, spec *api.ServiceSpec) error {
 	old := storepeek.ServiceNamed(w.tx, spec.Annotations.Name)
-	if err := checkPorts(old, spec, w.servicesAfter); err != nil {
+	if err := checkClaims(old, spec, w.servicesAfter); err != nil {
 		return err
 	}
 	snapshot := referable(w.tx, old, spec)

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/status"
 
+	"satld/internal/model/route"
 	"satld/internal/store/limits"
 	"satld/internal/store/storepeek"
 )
@@ -46,7 +47,7 @@ func (t *turns) alone(ctx context.Context) (release func(), err error) {
 // leader each write waits for the store, and in single file these waits would add up.
 // If ok is false, only a check in a turn of its own can decide.
 func (t *turns) share(ctx context.Context, s *store.MemoryStore, spec *api.ServiceSpec) (release func(), ok bool) {
-	if spec == nil || choosesPorts(spec) || t.held.Acquire(ctx, 1) != nil {
+	if spec == nil || choosesPorts(spec) || route.In(spec.Annotations.Labels) || t.held.Acquire(ctx, 1) != nil {
 		return nil, false
 	}
 	defer func() {

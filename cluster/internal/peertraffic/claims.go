@@ -13,6 +13,7 @@ import (
 	"satld/internal/store/records"
 	"satld/internal/util/nested"
 	"satld/network"
+	"satld/swarmspec"
 )
 
 // place is an address in an overlay network.
@@ -69,7 +70,7 @@ func (c *claimView) setNode(id string, n *api.Node) {
 }
 
 func (c *claimView) setTask(id string, t *api.Task) {
-	if c.release("task " + id); t != nil && slices.ContainsFunc(t.Networks, inOverlay) {
+	if c.release("task " + id); t != nil && swarmspec.InOverlay(t) {
 		c.hold("task "+id, allocator.Holders(nil, []*api.Task{t}))
 	}
 }

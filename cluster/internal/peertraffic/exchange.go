@@ -29,6 +29,7 @@ import (
 	"satld/cluster/internal/rpc"
 	"satld/cluster/peers"
 	"satld/internal/model/condition"
+	"satld/internal/model/route"
 	"satld/internal/util/loop"
 	"satld/network/senders"
 	"satld/swarmspec"
@@ -72,12 +73,13 @@ type Config struct {
 	Table    Table
 	Reports  *peers.ReportSequence
 	Settings peers.Settings
-	Reach    func(peers.Reach) // gets the overlay addresses on other nodes; may be nil
-	Tunnels  Tunnels           // nil: data paths are not checked
-	Senders  *senders.List     // learns from where the tunnel packets of other nodes come; optional, and needs Reach
-	Memory   *PathMemory       // optional
-	Moved    bool              // this node has just got another address
-	Promoted bool              // this node was a worker a moment ago
+	Reach    func(peers.Reach)     // gets the overlay addresses on other nodes; may be nil
+	Routes   func(route.Directory) // gets the routes of all services, and must not block; may be nil
+	Tunnels  Tunnels               // nil: data paths are not checked
+	Senders  *senders.List         // learns from where the tunnel packets of other nodes come; optional, and needs Reach
+	Memory   *PathMemory           // optional
+	Moved    bool                  // this node has just got another address
+	Promoted bool                  // this node was a worker a moment ago
 	Conns    Conns
 	Sockets  rpc.Sockets
 	Remotes  remotes.Remotes

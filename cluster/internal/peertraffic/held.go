@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"satld/cluster/peers"
+	"satld/internal/model/route"
 	"satld/internal/util/loop"
 	"satld/internal/util/nested"
 	"satld/traffic"
@@ -43,7 +44,9 @@ func (t *Exchange) apply(u peers.Update) {
 	t.held.updateTable(t.Table, u)
 	page, _ := t.Applied.Get()
 	nodes, changed := withNodes(page.Nodes, u.Items)
-	t.held.take(t.Self, u.Items)
+	if routesChanged := t.held.take(t.Self, u.Items); routesChanged && t.Routes != nil {
+		t.Routes(t.held.routes())
+	}
 	if t.File != "" && (len(u.Items)+len(u.Changed) > 0 || u.Unreachable) {
 		change := make(peers.Items, len(u.Items))
 		maps.Copy(change, u.Items)
@@ -94,8 +97,8 @@ func withNodes(nodes []peers.Peer, change peers.Items) (_ []peers.Peer, changed 
 	return nodes, true
 }
 
-// take applies a change of the directory.
-func (h *held) take(self string, change peers.Items) {
+// take applies a change of the directory, and reports whether that concerns the gateway.
+func (h *held) take(self string, change peers.Items) (routesChanged bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for k, v := range change {
@@ -111,7 +114,11 @@ func (h *held) take(self string, change peers.Items) {
 			h.claimsChanged = true
 		case peers.KindCluster:
 			h.keysChanged, h.claimsChanged = true, true
+			routesChanged = true // each whole directory has this item, even one without routes
+		case peers.KindCertificate:
+			routesChanged = true
 		case peers.KindService:
+			routesChanged = routesChanged || hasSite(v.Service) || hasSite(h.items[k.Kind][k].Service)
 			for _, name := range namesOf(h.items[k.Kind][k].Service) {
 				nested.Delete(h.named, name, k.ID)
 			}
@@ -129,6 +136,25 @@ func (h *held) take(self string, change peers.Items) {
 	if h.entriesChanged || h.keysChanged || h.claimsChanged {
 		loop.Nudge(h.reachChanged)
 	}
+	return routesChanged
+}
+
+func hasSite(service *traffic.Backend) bool { return service != nil && service.Site != nil }
+
+// routes returns the part of the directory that the gateway needs.
+func (h *held) routes() route.Directory {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	d := route.Directory{Sites: make(map[string]route.Site), Certificates: make(map[string]uint64)}
+	for k, v := range h.items[peers.KindService] {
+		if hasSite(v.Service) {
+			d.Sites[k.ID] = *v.Service.Site
+		}
+	}
+	for k, v := range h.items[peers.KindCertificate] {
+		d.Certificates[k.ID] = v.Certificate
+	}
+	return d
 }
 
 // namesOf returns the name and the aliases of a service, which may be nil, in lower case.

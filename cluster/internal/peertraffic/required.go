@@ -3,7 +3,6 @@
 package peertraffic
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -53,7 +52,7 @@ func (r *requiredServices) set(id string, t *api.Task) {
 // backend is swarmspec.RemoteBackend, with what nodes must know of a task of a required service.
 func (r *requiredServices) backend(t *api.Task) (b traffic.Backend, ok bool) {
 	required := len(r.names) > 0 && r.names[strings.ToLower(t.ServiceAnnotations.Name)] > 0
-	if !required && !slices.ContainsFunc(t.Networks, inOverlay) {
+	if !required && !swarmspec.InOverlay(t) {
 		return b, false
 	}
 	b, reachable := swarmspec.RemoteBackend(t)
@@ -67,8 +66,4 @@ func (r *requiredServices) backend(t *api.Task) (b traffic.Backend, ok bool) {
 		b.Detection = p.Detection()
 	}
 	return b, true
-}
-
-func inOverlay(at *api.NetworkAttachment) bool {
-	return at.Network != nil && swarmspec.IsOverlay(at.Network)
 }

@@ -5,6 +5,7 @@ package peertraffic
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
@@ -12,6 +13,7 @@ import (
 	"satld/cluster/allocator"
 	"satld/cluster/internal/keys"
 	"satld/cluster/peers"
+	"satld/cluster/sitecerts"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/nested"
@@ -81,7 +83,7 @@ func readClusterView(tx store.ReadTx) *clusterView {
 	for _, n := range storepeek.Nodes(tx) {
 		v.setNode(n.ID, n)
 	}
-	for _, r := range storepeek.Resources(tx, allocator.ClaimKind) {
+	for _, r := range slices.Concat(storepeek.Resources(tx, allocator.ClaimKind), storepeek.Resources(tx, sitecerts.Kind)) {
 		v.setResource(r, true)
 	}
 	for t := range storepeek.EachTask(tx) {
@@ -226,6 +228,13 @@ func (v *clusterView) setAllServices() {
 func (v *clusterView) setResource(r *api.Resource, exists bool) {
 	if r.Kind == allocator.ClaimKind {
 		v.claims.setClaim(r, exists)
+	}
+	if r.Kind == sitecerts.Kind {
+		var value peers.Value
+		if exists {
+			value.Certificate = r.Meta.Version.Index
+		}
+		v.set(peers.KindCertificate, sitecerts.HostOf(r), value)
 	}
 	v.keysChanged = v.keysChanged || keys.IsPublic(r.Kind)
 }

@@ -87,7 +87,7 @@ func (r *Router) AskLeader(ctx context.Context, name string, in, out any) error 
 		return fmt.Errorf("the leader does not answer call %q", name)
 	}
 	if r.Quorum == nil {
-		return r.askAnyManager(ctx, name, in, out)
+		return r.AskAnyManager(ctx, name, leaderCalls[name], in, out)
 	}
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -103,10 +103,10 @@ func (r *Router) AskLeader(ctx context.Context, name string, in, out any) error 
 	return decodeAnswer(answer.Value, out)
 }
 
-// askAnyManager sends a worker's call for the leader to a manager, which forwards it. If the
-// call may be repeated, it also goes to the next manager when one has failed or not answered
+// AskAnyManager sends a call to a manager, which forwards it if it is for the leader. If the
+// call is repeatable, it also goes to the next manager when one has failed or not answered
 // for managerSilence. The first answer counts.
-func (r *Router) askAnyManager(ctx context.Context, name string, in, out any) error {
+func (r *Router) AskAnyManager(ctx context.Context, name string, repeatable bool, in, out any) error {
 	type answer struct {
 		body json.RawMessage
 		err  error
@@ -140,7 +140,7 @@ func (r *Router) askAnyManager(ctx context.Context, name string, in, out any) er
 				case <-done:
 				}
 			}()
-			if leaderCalls[name] {
+			if repeatable {
 				next.Reset(managerSilence)
 			}
 		case a := <-answers:
@@ -148,7 +148,7 @@ func (r *Router) askAnyManager(ctx context.Context, name string, in, out any) er
 			if a.err == nil {
 				return decodeAnswer(a.body, out)
 			}
-			if !leaderCalls[name] || status.Code(a.err) != codes.Unavailable {
+			if !repeatable || status.Code(a.err) != codes.Unavailable {
 				return a.err
 			}
 			failure = a.err

@@ -82,6 +82,8 @@ const (
 	CallIntroduce       = "introduce"
 	CallAskIntroduction = "ask-introduction"
 	CallGetRelease      = "release"
+	CallGetCertificates = "site-certificates"
+	CallAwaitChallenges = "await-challenges"
 )
 
 // leaderCalls are the calls that the leader answers. Other managers forward them. The value

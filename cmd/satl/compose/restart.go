@@ -7,6 +7,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/internal/model/facts"
+	"satld/internal/model/route"
 )
 
 // allowEnd lets a service complete if the file neither asks for restarts nor describes a server.
@@ -21,9 +22,9 @@ func (p *Project) allowEnd(s types.ServiceConfig, spec *swarm.ServiceSpec) {
 	facts.MarkMayComplete(spec)
 }
 
-// isServer reports whether the file gives a service a port or a probe.
+// isServer reports whether the file gives a service a port, a route or a probe.
 func isServer(s types.ServiceConfig) bool {
-	if len(s.Ports) > 0 || len(s.Expose) > 0 {
+	if len(s.Ports) > 0 || len(s.Expose) > 0 || route.In(s.Labels) || s.Deploy != nil && route.In(s.Deploy.Labels) {
 		return true
 	}
 	if hc := s.HealthCheck; hc != nil && !hc.Disable && len(hc.Test) > 1 {

@@ -126,7 +126,7 @@ func (s Sight) Healthy() bool {
 
 // Stuck reports whether the service is broken by a problem of its own. It may still recover.
 func (s Sight) Stuck() bool {
-	if s.Waited < Patience || s.Diagnosis == nil || Firewalled(*s.Diagnosis) {
+	if s.Waited < Patience || s.Diagnosis == nil || blameless(*s.Diagnosis) {
 		return false
 	}
 	return s.Diagnosis.State.Broken() && !s.Waits() && !s.firstTry() // a slow start counts as down too
@@ -144,7 +144,7 @@ func comesUp(t *api.Task) bool {
 
 // ProblemSince returns what keeps a service from converging, or has since a time, or nil.
 func ProblemSince(d satl.Diagnosis, since time.Time) *satl.Problem {
-	mayBeCause := HasOwnProblem(d) && !Firewalled(d) && !HasUnrelatedProblem(d)
+	mayBeCause := HasOwnProblem(d) && !blameless(d) && !HasUnrelatedProblem(d)
 	if !mayBeCause && d.LastFailure != nil && d.LastFailure.At.After(since) && !d.LastFailure.Tentative {
 		return d.LastFailure
 	}
@@ -169,8 +169,8 @@ func HasOwnProblem(d satl.Diagnosis) bool {
 	return d.Problem != nil && d.State.Broken() && d.Problem.Kind != satl.Waiting && d.Problem.Kind != satl.RolloutPaused
 }
 
-// Firewalled reports whether a service's only problem is the firewall of a node. No version of the service is to blame
+// blameless reports whether a service's only problem is a firewall, a gateway or a certificate. No version of the service is to blame
 // for that, so a deploy neither waits for it nor is rolled back.
-func Firewalled(d satl.Diagnosis) bool {
-	return d.Problem != nil && d.Problem.Kind == satl.FirewallDrops
+func blameless(d satl.Diagnosis) bool {
+	return d.Has(satl.FirewallDrops) || d.Has(satl.RouteFails)
 }

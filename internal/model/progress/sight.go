@@ -260,7 +260,7 @@ func (s Sight) slots() (tasks []*api.Task, desired uint64) {
 }
 
 // serves reports whether the diagnosis has nothing against the new version. A lost node, a task that an
-// operator has withdrawn, an application's status file, an image's health label, overload, the host's firewall, and one closed port among several are no reasons to wait.
+// operator has withdrawn, an application's status file, an image's health label, overload, the host's firewall, a gateway, a certificate, and one closed port among several are no reasons to wait.
 func (s Sight) serves() bool {
 	d := s.Diagnosis
 	if d == nil || !d.State.Broken() {
@@ -269,7 +269,7 @@ func (s Sight) serves() bool {
 	if d.State != satl.Degraded || d.Problem == nil {
 		return false
 	}
-	harmless := []satl.ProblemKind{satl.NodeLost, satl.Withdrawn, satl.PortTaken, satl.FirewallDrops, satl.AppUnhealthy, satl.ImageHealth, satl.Overloaded}
+	harmless := []satl.ProblemKind{satl.NodeLost, satl.Withdrawn, satl.PortTaken, satl.FirewallDrops, satl.RouteFails, satl.AppUnhealthy, satl.ImageHealth, satl.Overloaded}
 	return slices.Contains(harmless, d.Problem.Kind) || d.Problem.Kind == satl.PortClosed && d.Serving >= d.Desired
 }
 

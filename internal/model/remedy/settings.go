@@ -41,6 +41,7 @@ const (
 	OpenFiles
 	User
 	Ports
+	RoutePort
 	Replicas
 	ReplicasPerNode
 	NoRestart
@@ -95,6 +96,7 @@ var spellings = [SettingCount]spelling{
 	OpenFiles:       {flag: "--ulimit-add nofile=%s", key: "ulimits/nofile", plain: true},
 	User:            {flag: "--user %s", key: "user"},
 	Ports:           {flag: "--publish-add %s", key: "ports"},
+	RoutePort:       {flag: "--route-port %s", key: "labels/satl.route.port"},
 	Replicas:        {flag: "--replicas %s", key: "deploy/replicas", plain: true, rival: "scale"},
 	ReplicasPerNode: {flag: "--replicas-max-per-node %s", key: "deploy/placement/max_replicas_per_node", plain: true},
 	NoRestart:       {flag: "--restart-condition on-failure", key: "restart", value: "no", rival: "deploy.restart_policy"},

@@ -15,6 +15,7 @@ import (
 	"satld/internal/model/facts"
 	"satld/internal/model/policy"
 	"satld/internal/model/replica"
+	"satld/internal/model/route"
 	"satld/internal/model/taskopts"
 )
 
@@ -132,7 +133,7 @@ func Describe(spec Spec, seen Seen) Description {
 	if d.Order == DerivedStartFirst && d.Single && seen.NoListener {
 		d.Order, d.NoClients = StopFirst, NoListener
 	}
-	d.Offered = spec.Publishes || facts.HasClients(spec.Labels)
+	d.Offered = spec.Publishes || route.In(spec.Labels) || facts.HasClients(spec.Labels)
 	d.Singleton = d.Single && d.Order == StopFirst && spec.UpdateSettings
 	d.Members = d.hasMembers(spec)
 	return d

@@ -217,7 +217,7 @@ func wasMeantToEnd(s *snapshot.Snapshot, t *snapshot.Task) bool {
 	if !t.Completed() {
 		return false
 	}
-	publishes := t.Endpoint != nil && len(t.Endpoint.Ports) > 0
+	publishes := task.IsOffered(t.Task)
 	if task.End(t.Task) == taskstate.NoEnd {
 		return !publishes && s.Policy.Traffic.WatchesSockets && isWorker(t)
 	}

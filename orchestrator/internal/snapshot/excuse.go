@@ -185,8 +185,7 @@ func hasNoClients(t *Task) bool {
 	if c := condition.Of(t.Task); c.NoListener || c.Ports != nil {
 		return true
 	}
-	publishes := t.Endpoint != nil && len(t.Endpoint.Ports) > 0
-	return !t.s.Policy.Traffic.WatchesSockets && !publishes && !mayBeMeantToLast(t)
+	return !t.s.Policy.Traffic.WatchesSockets && !task.IsOffered(t.Task) && !mayBeMeantToLast(t)
 }
 
 // mayBeMeantToLast reports whether neither the restart policy of a task nor a brief run shows that it is meant to end.

@@ -87,17 +87,22 @@ func (t *Task) FollowsProof(old List) bool {
 	return hasNoClients || condition.Of(t.Task).Accepts
 }
 
-// LacksPortOf reports whether a task does not listen on a published port on which one of some others serves.
+// LacksPortOf reports whether a task does not listen on a published port, or for a route, which one of some others serves.
 func (t *Task) LacksPortOf(others List) bool {
-	closed := condition.Of(t.Task).Ports.Set()
-	if closed == (condition.Closed{}) {
+	ports := condition.Of(t.Task).Ports
+	if ports == nil {
 		return false
 	}
+	closed := ports.Set()
 	return others.Any(func(o *Task) bool {
 		if o.Reported != Serving {
 			return false
 		}
-		alsoClosed := condition.Of(o.Task).Ports.Set()
+		old := condition.Of(o.Task)
+		if ports.HasRoute() && old.RoutePort != 0 && !old.Ports.HasRoute() {
+			return true
+		}
+		alsoClosed := old.Ports.Set()
 		return publishes(o, func(p condition.Port) bool { return closed.HasPort(p) && !alsoClosed.HasPort(p) })
 	})
 }
@@ -108,14 +113,14 @@ func publishes(t *Task, matches func(condition.Port) bool) bool {
 	})
 }
 
-// AwaitsPort reports whether a new task with watched sockets listens on none of its published ports, while its
-// predecessor does. Stopping that would be an outage.
+// AwaitsPort reports whether a new task with watched sockets listens on none of its published ports, or not for its routes,
+// while its predecessor does. Stopping that would be an outage.
 func (t *Task) AwaitsPort() bool {
 	if t.State.Rollout.Replaces == "" || !t.Unproven() || !t.Runs() {
 		return false
 	}
 	ports := condition.Of(t.Task).Ports
-	return ports != nil && !ports.Some && t.LacksPortOf(t.Slot.Live.Without(t))
+	return ports != nil && (!ports.Some || ports.HasRoute()) && t.LacksPortOf(t.Slot.Live.Without(t))
 }
 
 // AwaitsListener reports whether a new task without a probe or a published port does not listen yet, while its

@@ -9,6 +9,7 @@ import (
 	"github.com/docker/docker/api/types/swarm"
 
 	"satld/internal/model/portaddr"
+	"satld/internal/model/route"
 )
 
 // CheckOneOff returns the error with which PrepareOneOff would refuse a stack. It changes nothing, and prints nothing.
@@ -18,12 +19,17 @@ func CheckOneOff(ctx context.Context, d Daemon, stack Stack) error {
 	return err
 }
 
-// withoutPorts returns the stack of a one-off command. That publishes nothing, so another project may have its ports.
+// withoutPorts returns the stack of a one-off command. That publishes nothing, so another project may have its ports and routes.
 func withoutPorts(stack Stack) Stack {
 	complete := stack.Complete
 	stack.Complete = func(spec *swarm.ServiceSpec) {
 		complete(spec)
 		delete(spec.Labels, portaddr.Label)
+		for _, labels := range []map[string]string{spec.Labels, spec.TaskTemplate.ContainerSpec.Labels} {
+			if route.In(labels) { // without any, its probe may lack a port
+				labels[route.Label] = "http://one-off.invalid/" + spec.Name
+			}
+		}
 		for i := range spec.EndpointSpec.Ports {
 			spec.EndpointSpec.Ports[i].PublishedPort = 0
 		}

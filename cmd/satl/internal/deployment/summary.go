@@ -19,7 +19,6 @@ import (
 	"satld/cmd/satl/internal/output"
 	"satld/cmd/satl/internal/statuspage"
 	"satld/internal/host/display"
-	"satld/internal/model/progress"
 	"satld/internal/model/rolloutstate"
 )
 
@@ -44,7 +43,7 @@ func (w *deployWatch) summarize(ctx context.Context) error {
 			add(s.Name, "blocked", display.Bad, o.Cause)
 			continue
 		}
-		if d := serving[s.Name]; progress.Firewalled(d) {
+		if d := serving[s.Name]; d.Has(satl.FirewallDrops) {
 			firewalled[s.Name] = d.Problem
 			add(s.Name, "blocked", display.Bad, d.Problem.Cause)
 			continue
@@ -52,6 +51,7 @@ func (w *deployWatch) summarize(ctx context.Context) error {
 		if s.Result != satl.ResultFailed && s.Result != satl.ResultTimedOut {
 			add(s.Name, string(s.Result), converge.ToneOf(s.Result), w.details(ctx, s))
 			summary.AddNotes(s.newGuesses(serving[s.Name]))
+			addRoutes(&summary, serving[s.Name])
 			continue
 		}
 		bad, late = append(bad, s.Name), late || s.Result == satl.ResultTimedOut
@@ -90,6 +90,17 @@ func (w *deployWatch) summarize(ctx context.Context) error {
 		return fmt.Errorf("the deploy has failed, see: satl status %s", cmp.Or(names, w.Stack.Name))
 	}
 	return errors.Join(converge.Unrouted(obstacles), firewallError(firewalled))
+}
+
+// addRoutes says where a service answers, and what is wrong there. A late DNS record does not fail its deploy.
+func addRoutes(summary *statuspage.Page, d satl.Diagnosis) {
+	if len(d.Routes) > 0 {
+		summary.Add("  at:   ", strings.Join(d.Routes, ", "))
+	}
+	if d.Has(satl.RouteFails) {
+		summary.Add("  but:  ", d.Problem.Cause)
+		summary.AddAdvice("  try:  ", d.Problem.Try())
+	}
 }
 
 // details returns the rest of a service's line in the summary.

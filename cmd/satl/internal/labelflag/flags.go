@@ -16,6 +16,7 @@ import (
 
 	"satld/cmd/satl/internal/cmdtree"
 	"satld/internal/model/policy"
+	"satld/internal/model/route"
 )
 
 // Flag is a flag that sets one of satld's labels. The daemon reads only the labels,
@@ -54,8 +55,10 @@ func (f Flag) AddTo(cmd *cobra.Command, value *Value) {
 // ServiceFlags are the label flags of services.
 var ServiceFlags = withReadyFlags([]Flag{
 	Policy,
+	{Name: "route", Label: route.Label, Service: true, value: "list", usage: "Serve the service under these host names, each as [http://]HOST[/PATH], separated by commas"},
+	{Name: "route-port", Label: route.LabelPort, value: "port", usage: "Container port for --route (default: that of the probe, or the only one that the image exposes or the task listens on)"},
 	{Name: "health-http", Label: labelHTTP, kind: true, value: "path", usage: "Probe by HTTP: GET this path, such as /health"},
-	{Name: "health-port", Label: labelHTTP + ".port", value: "port", usage: "Container port for --health-http or --health-https (default: target of the first published port)"},
+	{Name: "health-port", Label: labelHTTP + ".port", value: "port", usage: "Container port for --health-http or --health-https (default: that of the route, or the target of the first published port)"},
 	{Name: "health-pass", Label: labelHTTP + ".pass", value: "codes", usage: "HTTP status codes that pass, such as 200-399"},
 	{Name: "health-body", Label: labelHTTP + ".body", value: "text", usage: "Text that the body of the HTTP response must contain"},
 	{Name: "health-body-regex", Label: labelHTTP + ".body-regex", value: "regexp", usage: "Regular expression that the body of the HTTP response must match"},

@@ -227,6 +227,9 @@ func (p *Page) addService(d satl.Diagnosis, now time.Time) {
 		p.Add("  next run: ", nextRun(d.NextRun, now))
 	}
 	p.Add("  image: ", d.Image)
+	if len(d.Routes) > 0 {
+		p.Add("  routes: ", strings.Join(d.Routes, ", "))
+	}
 	if d.Description != "" {
 		p.Add("  handling: ", d.Description)
 	}

@@ -36,6 +36,7 @@ type Facts struct {
 	Count, Total int
 	Bytes, Most  int64 // of memory, or of billionths of a CPU
 	Time, Limit  time.Duration
+	Until        time.Time
 	Revision     uint64
 
 	Variables []string
@@ -145,6 +146,8 @@ func (x *speaker) amount(name string) (string, bool) {
 		return fmt.Sprint(4 * x.Count), true
 	case "time":
 		return x.Time.String(), true
+	case "until":
+		return x.Until.UTC().Format("2006-01-02 15:04 MST"), true
 	case "limit":
 		return x.Limit.String(), true
 	case "minutes":
@@ -289,6 +292,9 @@ func leadsTo(c condition.ClosedPort) string {
 		suffix = "/" + c.Proto
 	}
 	text := fmt.Sprintf("published port %d%s leads to %d%[2]s, where ", c.Published, suffix, c.Target)
+	if c.OfRoute() {
+		text = fmt.Sprintf("its route leads to port %d, where ", c.Target)
+	}
 	switch c.Bound {
 	case condition.Loopback:
 		return text + "the task listens only on its loopback"

@@ -4,17 +4,22 @@
 package swarm
 
 import (
+	"fmt"
+	"net/http"
+
 	"github.com/docker/cli/cli"
 	"github.com/docker/cli/cli/command"
 	"github.com/docker/docker/api/types/swarm"
 	"github.com/spf13/cobra"
 
+	"satld/api/satl"
+	"satld/cmd/satl/internal/apiclient"
 	"satld/cmd/satl/internal/cmdtree"
 )
 
 // AddCommands adds `satl ca`, and the commands and flags of `satl swarm` that docker does not have.
 func AddCommands(root *cobra.Command, docker *command.DockerCli) {
-	root.AddCommand(newCA(root))
+	root.AddCommand(newCA(root, docker))
 	swarm := cmdtree.Find(root, "swarm")
 	swarm.Aliases = append(swarm.Aliases, "cluster")
 	swarm.AddCommand(newBackup(docker))
@@ -33,7 +38,7 @@ func autolockValue(cmd *cobra.Command, args []string) error {
 }
 
 // newCA returns `satl ca`, which is docker's `swarm ca`.
-func newCA(root *cobra.Command) *cobra.Command {
+func newCA(root *cobra.Command, docker command.Cli) *cobra.Command {
 	inner := cmdtree.Find(root, "swarm ca")
 	ca := &cobra.Command{Use: "ca [OPTIONS]", Short: inner.Short, Args: cli.NoArgs, RunE: inner.RunE, Annotations: inner.Annotations}
 	ca.Flags().AddFlagSet(inner.Flags())
@@ -45,8 +50,23 @@ func newCA(root *cobra.Command) *cobra.Command {
 		}
 		return inner.RunE(cmd, args)
 	}
-	ca.AddCommand(rotate)
+	ca.AddCommand(rotate, newRouteCA(docker))
 	return ca
+}
+
+// newRouteCA returns `satl ca routes`.
+func newRouteCA(docker command.Cli) *cobra.Command {
+	return &cobra.Command{
+		Use: "routes", Short: "Print the CA that signs the private host names of routes", Args: cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var ca satl.RouteCA
+			if err := apiclient.Call(cmd.Context(), docker, http.MethodGet, "/routing/ca", nil, &ca); err != nil {
+				return err
+			}
+			_, err := fmt.Fprint(docker.Out(), ca.Certificate)
+			return err
+		},
+	}
 }
 
 // addUnlockKey adds a flag for the key, which docker only reads from standard input.
