@@ -106,7 +106,7 @@ func labelsTable(t *testing.T) [][]string {
 	rows := [][]string{{"Label", "For example", "Meaning"}}
 	for _, row := range [][3]string{
 		{labelHTTP, "/health", "sends GET to the task's own address"},
-		{labelPort, "8080", "the port to probe; unset: the target of the service's first published port. You can also write `satl.health.port`"},
+		{labelPort, "8080", "the port to probe; unset: the target of the service's first published port, or [that of its route](routes.md#defaults-of-the-probe). You can also write `satl.health.port`"},
 		{labelPass, "200-299,404", fmt.Sprintf("status codes that pass; unset: %v, or %v with the profile gate. You can also write `satl.health.pass`", defaultPass, probe.GatePass)},
 		{labelHeader + "NAME", "value", "a header to add or replace, such as Host. You can also write `satl.health.header.NAME`"},
 		{labelBody, "ready", "a text that the [body](health/probes.md#a-condition-on-the-body) must contain"},

@@ -77,9 +77,13 @@ var routes = []route{
 		status: 200, out: jsonOf[satl.Status](),
 	},
 	{
-		request: "GET /routing", id: "routing", summary: "Show whether the packet filters hold the rules of services",
+		request: "GET /routing", id: "routing", summary: "Show whether the packet filters and gateways hold the rules of services",
 		params: []parameter{repeated("service", "Selects a service. One that does not exist has no obstacles.")},
 		status: 200, out: jsonOf[satl.Routing](),
+	},
+	{
+		request: "GET /routing/ca", id: "routeCA", summary: "Show the CA that signs the private host names of routes",
+		status: 200, out: jsonOf[satl.RouteCA](),
 	},
 	{
 		request: "GET /incidents", id: "listIncidents", summary: "List the incidents",

@@ -19,6 +19,7 @@ import (
 	"satld/internal/model/portaddr"
 	"satld/internal/model/replica"
 	"satld/internal/model/restart"
+	"satld/internal/model/route"
 	"satld/internal/model/taskopts"
 	"satld/internal/model/traits"
 	"satld/internal/model/volumeapi"
@@ -36,6 +37,7 @@ func TestDocsListTheLabels(t *testing.T) {
 			{healthcheck.ReadyPrefix + "*", "satl.ready.http=/ready", "a [readiness probe](health/readiness.md), which takes a failing task out of traffic, but does not replace it"},
 			{apps.LabelHealth, "true", "reports [one health status](health/applications.md) for the whole stack or project. It also works as a service label"},
 			{apps.LabelFile, "/run/health", "does the same, and also reads this status file, in which the application reports its own health"},
+			{route.LabelPort, "8000", "the port that the service's [routes lead to](routes.md#the-port); a change replaces the tasks. It also works as a service label"},
 			{platform.ImageLabel, "linux/amd64", "the platform of a service's image; unset: the best one for each node"},
 			{executor.LabelStopCommand, "/app/deregister", "runs in the container [before its stop signal](health/stopping.md): a shell line, or a JSON array"},
 			{taskopts.Label, `{"shm_size":134217728}`, "the [options of `docker run`](compose-keys.md#options-of-the-container) that `satl compose` gives a service"},
@@ -56,6 +58,7 @@ func TestDocsListTheLabels(t *testing.T) {
 			{restart.LabelResetAfter, "2m", "how long a task must run before the restart delay returns to its first value; unset: " + display.Duration(restart.DefaultResetAfter)},
 			{healthcheck.LabelNotReady, "true", "the service's names [also lead to starting and unhealthy tasks](dns.md#peers-that-must-meet-before-they-are-healthy), for clusters whose members must find each other first"},
 			{swarmspec.LabelNameVIP, "true", "the name resolves to the [virtual IP](addresses.md#virtual-ips)"},
+			{route.Label, "shop.example.com", "serves the service under these [host names and paths](routes.md), with HTTPS. It also works as a container label"},
 			{portaddr.Label, "127.0.0.1:5432:5432", "publishes these ports, separated by commas, [only on their addresses](addresses.md#ports-on-one-address); a change replaces the tasks"},
 			{swarmspec.LabelProxyProtocol, "v2", "tells tasks their [clients' addresses](../guides/ports.md#client-addresses); a change replaces the tasks"},
 			{traits.LabelCanaries, "1", "how many [canaries](canaries.md) an update starts beside the old tasks before it waits for your promotion. The value can also be `all`; unset: none"},
