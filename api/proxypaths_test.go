@@ -14,7 +14,7 @@ import (
 
 // notForMonitoring are the paths with data, secrets, settings or command lines.
 var notForMonitoring = []string{
-	"/notifications", "/routing", "/shutdown", "/swarm/backup", "/tasks/{task}/top",
+	"/notifications", "/routing", "/routing/ca", "/shutdown", "/swarm/backup", "/tasks/{task}/top",
 	"/services/{service}", "/services/{service}/revisions", "/services/{service}/versions",
 	"/stacks/{stack}/deploys/{deploy}", "/stacks/{stack}/releases",
 	"/volumes", "/volumes/{volume}", "/volumes/{volume}/export", "/volumes/{volume}/snapshots",

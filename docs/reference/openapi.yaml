@@ -532,7 +532,7 @@ paths:
     get:
       operationId: routing
       tags: [routing]
-      summary: Show whether the packet filters hold the rules of services
+      summary: Show whether the packet filters and gateways hold the rules of services
       parameters:
         - name: service
           in: query
@@ -545,6 +545,20 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/Routing'
+        default:
+          $ref: '#/components/responses/Error'
+  /routing/ca:
+    get:
+      operationId: routeCA
+      tags: [routing]
+      summary: Show the CA that signs the private host names of routes
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RouteCA'
         default:
           $ref: '#/components/responses/Error'
   /secrets/find:
@@ -2072,6 +2086,10 @@ components:
         Rollout:
           $ref: '#/components/schemas/Rollout'
           description: the last update, if there was one
+        Routes:
+          type: array
+          description: Routes are URLs, such as "https://shop.example.com".
+          items: {type: string}
         Serving:
           type: integer
           format: int64
@@ -2719,8 +2737,9 @@ components:
         - `limits-ignored`: a node does not enforce its resource limits
         - `health-label`: a task does not answer the health label of its image, which may be no fault
         - `no-access`: no task passes its probe, although the application answers, so nothing can be repaired through it
+        - `renewal-fails`: the certificate of a route is still valid, but the CA gives no new one
         - `node-avoided`: its application is unhealthy on a node, and its traffic follows that
-      enum: [no-probe, label, keys, required-missing, redirect, oom-kill, port-unused, behind-proxy, port-shared, address-missing, runs-apart, clients-pinned, crashes, other-cause, awaits-members, limits-ignored, health-label, no-access, node-avoided]
+      enum: [no-probe, label, keys, required-missing, redirect, oom-kill, port-unused, behind-proxy, port-shared, address-missing, runs-apart, clients-pinned, crashes, other-cause, awaits-members, limits-ignored, health-label, no-access, renewal-fails, node-avoided]
     Notifications:
       type: object
       description: Notifications is the response of GET /satl/v1/notifications.
@@ -2763,8 +2782,8 @@ components:
         ObstacleKind classifies an Obstacle.
 
         - `old-task`: a task that was told to stop still gets new connections
-        - `behind`: the node is writing its packet filter, or retries
-        - `fails`: its packet filter cannot be written, ignores the rules, or blocks a published port
+        - `behind`: the node is writing its packet filter or updating its gateway, or retries
+        - `fails`: its packet filter cannot be written, ignores the rules, or blocks a published port; or its gateway cannot listen
         - `unknown`: the node has not answered
       enum: [old-task, behind, fails, unknown]
     Occurrence:
@@ -3056,9 +3075,10 @@ components:
         - `placement`: no node can take the task, for another reason
         - `waiting`: for another service
         - `withdrawn`: by an operator
-        - `published-port`: the task does not listen where a published port leads
+        - `published-port`: the task does not listen where a published port or a route leads
         - `port-taken`: a process of a host, or another jail, gets the clients of a published port
         - `firewall`: another firewall of a node drops the connections to its tasks
+        - `route`: a gateway does not serve a route, or its host lacks a certificate
         - `open-files`: a process of the task has used up its limit
         - `application`: the status file that the task keeps for its application is not healthy
         - `image-health`: the task fails the health label of its image, and keeps its traffic
@@ -3066,7 +3086,7 @@ components:
         - `pull`: the task still gets its image
         - `schedule`: the schedule of a cron job never starts it
         - `overdue`: another wait has passed its deadline
-      enum: [probe, probe-port, probe-command, readiness, required, out-of-memory, exit, image, start, constraint, placement, waiting, node, withdrawn, rollout-paused, published-port, port-taken, firewall, open-files, application, image-health, overloaded, pull, schedule, overdue]
+      enum: [probe, probe-port, probe-command, readiness, required, out-of-memory, exit, image, start, constraint, placement, waiting, node, withdrawn, rollout-paused, published-port, port-taken, firewall, route, open-files, application, image-health, overloaded, pull, schedule, overdue]
     Processes:
       type: object
       description: Processes is the response to GET /tasks/{task}/top.
@@ -3332,6 +3352,14 @@ components:
           type: integer
           format: int64
           description: tasks of the current spec that serve
+    RouteCA:
+      type: object
+      description: RouteCA is the response of GET /satl/v1/routing/ca. It is the CA that signs those host names of routes that no public one does.
+      required: [Certificate]
+      properties:
+        Certificate:
+          type: string
+          description: in PEM
     Routing:
       type: object
       description: Routing is the response of GET /satl/v1/routing. It says whether the packet filters of the nodes hold the present rules of some services.
