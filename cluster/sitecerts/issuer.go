@@ -33,6 +33,12 @@ const (
 	parallelOrders = 4
 )
 
+// The failures that are not the CA's.
+const (
+	overBudget = "the cluster has placed as many orders as the CA allows in 3 hours, so this one has to wait"
+	alreadyOld = "the CA has sent a certificate that is already due for renewal: check the clock of the leader"
+)
+
 // Config configures an Issuer.
 type Config struct {
 	Store     *store.MemoryStore
@@ -48,7 +54,8 @@ type Config struct {
 type Issuer struct {
 	cfg       Config
 	obtain    obtainer
-	authority *authority // nil until a host needs it
+	period    time.Duration // passPeriod, except in tests that simulate months
+	authority *authority    // nil until a host needs it
 
 	ordering map[string]bool // the hosts whose records a call of order owns
 	ended    chan string
@@ -57,7 +64,10 @@ type Issuer struct {
 
 // NewIssuer returns an issuer for one term of a leader.
 func NewIssuer(cfg Config) *Issuer {
-	return &Issuer{cfg: cfg, obtain: newACME(cfg.Directory, cfg.Client).obtain, ordering: make(map[string]bool), ended: make(chan string, parallelOrders)}
+	return &Issuer{
+		cfg: cfg, obtain: newACME(cfg.Directory, cfg.Client).obtain, period: passPeriod,
+		ordering: make(map[string]bool), ended: make(chan string, parallelOrders),
+	}
 }
 
 // Run keeps the records up to date until ctx is done.
@@ -75,6 +85,9 @@ func (i *Issuer) Run(ctx context.Context) error {
 		case <-due.C:
 		case host := <-i.ended:
 			delete(i.ordering, host)
+			for len(i.ended) > 0 { // one pass does for all
+				delete(i.ordering, <-i.ended)
+			}
 		case <-changes.Changed:
 			if !changes.Take() {
 				continue
@@ -151,9 +164,9 @@ func (i *Issuer) pass(ctx context.Context, now time.Time) (wait time.Duration, e
 		return 0, err
 	}
 
-	held, changed, orders := make(map[string]Record), make(map[string]Record), 0
+	held, changed, orders := make(map[string]Record), make(map[string]Record), budgetOf(stored, now)
 	for _, r := range stored {
-		held[r.Host], orders = r, orders+len(r.recentOrders(now))
+		held[r.Host] = r
 		if _, routed := sites[r.Host]; !routed && !i.ordering[r.Host] && !r.worthKeeping(now) {
 			changed[r.Host] = Record{}
 		}
@@ -165,6 +178,9 @@ func (i *Issuer) pass(ctx context.Context, now time.Time) (wait time.Duration, e
 		}
 		r := held[host]
 		r.Host = host
+		if r.PEM == nil && r.Failure == "" && orders.allowsAt(r).After(now) {
+			r.fail(overBudget, now) // the wait may take hours; settle drops this if the host needs no order
+		}
 		if err := i.settle(&r, secrets, now); err != nil {
 			return 0, err
 		}
@@ -178,7 +194,7 @@ func (i *Issuer) pass(ctx context.Context, now time.Time) (wait time.Duration, e
 	if err := records.Replace(i.cfg.Store, Kind, idPrefix, changed); err != nil {
 		return 0, err
 	}
-	return i.beginOrders(ctx, public, sites, maxOrders-orders, now), nil
+	return i.beginOrders(ctx, public, sites, orders, now), nil
 }
 
 // worthKeeping reports whether the record of a host without a route would spare the CA an order if the route returned.
@@ -213,18 +229,22 @@ func (i *Issuer) settle(r *Record, secrets []supplied, now time.Time) (err error
 	return err
 }
 
-// beginOrders begins at most so many of the orders that are due, and returns the time until the next one is.
-func (i *Issuer) beginOrders(ctx context.Context, public []Record, sites map[string]site, allowed int, now time.Time) time.Duration {
-	// Names that keep failing must not hold up the others.
+// beginOrders begins the orders that are due, and returns the time until the next one is.
+func (i *Issuer) beginOrders(ctx context.Context, public []Record, sites map[string]site, orders budget, now time.Time) time.Duration {
+	// Names that keep failing must not hold up the others, and take turns among themselves.
 	slices.SortFunc(public, func(a, b Record) int {
-		return cmp.Or(cmp.Compare(a.Failures, b.Failures), cmp.Compare(len(a.Failure), len(b.Failure)), a.NotAfter.Compare(b.NotAfter))
+		if a.rank() == 0 && b.rank() == 0 {
+			// A wait for a gateway fails without an order. Each host gets its turn, and with it the reason.
+			return cmp.Or(a.FailingSince.Compare(b.FailingSince), a.NotAfter.Compare(b.NotAfter))
+		}
+		return cmp.Or(cmp.Compare(a.rank(), b.rank()), a.lastOrder().Compare(b.lastOrder()))
 	})
-	wait := passPeriod
+	wait := i.period
 	for _, r := range public {
 		s := sites[r.Host]
-		if at := r.orderAt(i.cfg.Directory, s.revision); at.After(now) {
+		if at := loop.Later(r.orderAt(i.cfg.Directory, s.revision), orders.allowsAt(r)); at.After(now) {
 			wait = min(wait, at.Sub(now))
-		} else if len(i.ordering) < min(parallelOrders, allowed) {
+		} else if len(i.ordering) < parallelOrders {
 			i.ordering[r.Host] = true
 			i.orders.Go(func() {
 				i.order(ctx, r, s)
@@ -251,6 +271,9 @@ func (i *Issuer) order(ctx context.Context, r Record, s site) {
 		return
 	}
 	c, err := i.obtain(ctx, i.authority.account, r.Host)
+	if err == nil && !time.Now().Before(c.renewAt()) { // as a success, it would be ordered again at once
+		r.Certificate, err = c, errors.New(alreadyOld)
+	}
 	switch {
 	case ctx.Err() != nil:
 	case err != nil:
