@@ -167,7 +167,9 @@ func recorded(in *Input, r Record, spec *api.TaskSpec) *problem.Problem {
 	case c != nil && c.OOMKilled:
 		p = killedForMemory(in, spec, c.NodeShort)
 	case e.Failing():
-		p = probeFailure(in, &api.Task{Spec: *spec, Endpoint: in.Service.Endpoint, Status: api.TaskStatus{State: api.TaskStateFailed}}, e)
+		t := in.modelTask()
+		t.Spec, t.Status.State = *spec, api.TaskStateFailed
+		p = probeFailure(in, t, e)
 	default:
 		p = in.has(problem.StartUnknown)
 	}

@@ -118,9 +118,12 @@ func stalled(x *exam) *trouble {
 // endedServer applies to a service that publishes a port, and all of whose tasks have completed.
 func endedServer(x *exam) *trouble {
 	ended := x.d.Desired == 0 && len(x.replicas) > 0 && x.replicas[0].completed
-	e := x.Service.Endpoint
-	if !ended || e == nil || len(e.Ports) == 0 || traits.LifetimeOf(&x.Service.Spec).IsJob() {
+	if !ended || !task.IsOffered(x.modelTask()) || traits.LifetimeOf(&x.Service.Spec).IsJob() {
 		return nil
 	}
-	return troubleWith(x.about(x.replicas[0].task, x.has(problem.ServerExited.With(given{Port: uint16(e.Ports[0].PublishedPort)}))))
+	cause := problem.SiteExited
+	if e := x.Service.Endpoint; e != nil && len(e.Ports) > 0 {
+		cause = problem.ServerExited.With(given{Port: uint16(e.Ports[0].PublishedPort)}) //nolint:gosec // the API limits ports
+	}
+	return troubleWith(x.about(x.replicas[0].task, x.has(cause)))
 }

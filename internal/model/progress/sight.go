@@ -158,7 +158,7 @@ func (s Sight) emptiedInPause() bool {
 func (s Sight) judgeEnded(desired uint64) Outcome {
 	d := s.Diagnosis
 	blamed := func(t *api.Task) bool { return t.ID == d.Problem.TaskID && t.Status.State == api.TaskStateCompleted }
-	isServer := s.Service.Endpoint != nil && len(s.Service.Endpoint.Ports) > 0 || d != nil && d.Probed
+	isServer := s.Service.Endpoint != nil && len(s.Service.Endpoint.Ports) > 0 || d != nil && (d.Probed || len(d.Routes) > 0)
 	switch {
 	case isServer && s.Rollout().Advancing(): // the leader has yet to judge the exit
 		return Outcome{Result: satl.ResultPending, Text: count(desired, desired) + " exited"}

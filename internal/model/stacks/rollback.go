@@ -16,6 +16,7 @@ import (
 	"satld/internal/model/deploys"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/revision"
+	"satld/internal/model/route"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
@@ -232,7 +233,7 @@ func (s undoer) planRemoval(p *Rollback, name string) {
 		p.Abandons = append(p.Abandons, name)
 		p.Notes = append(p.Notes, fmt.Sprintf("service %s was added since, but is in the middle of a run: remove it later", name))
 	case slices.ContainsFunc(p.Specs, func(spec *api.ServiceSpec) bool {
-		return sharePort(spec, &svc.Spec) || sameReplica(spec, &svc.Spec) || len(s.takenData(spec, &svc.Spec)) > 0
+		return sharePort(spec, &svc.Spec) || shareRoute(spec, &svc.Spec) || sameReplica(spec, &svc.Spec) || len(s.takenData(spec, &svc.Spec)) > 0
 	}):
 		p.InTheWay = append(p.InTheWay, name)
 	default:
@@ -247,6 +248,11 @@ func (s *Stack) takenData(next, other *api.ServiceSpec) []traits.Data {
 		before = traits.OfService(&svc.Spec)
 	}
 	return traits.OfService(next).TakesFrom(traits.OfService(other), before)
+}
+
+func shareRoute(a, b *api.ServiceSpec) bool {
+	others := route.Of(b.Annotations.Labels)
+	return slices.ContainsFunc(route.Of(a.Annotations.Labels), func(r route.Route) bool { return slices.ContainsFunc(others, r.Overlaps) })
 }
 
 func sharePort(a, b *api.ServiceSpec) bool {

@@ -54,6 +54,10 @@ var (
 		reason: "server-exited", class: satl.Exits, key: "ports", cause: "has exited with code 0 and is not restarted, so nothing serves port {port}",
 		try: "Keep the application in the foreground. If it is meant to end, publish no port.",
 	}
+	SiteExited = Statement{
+		reason: "site-exited", class: satl.Exits, key: "labels", cause: "has exited with code 0 and is not restarted, so nothing serves its routes",
+		try: "Keep the application in the foreground. If it is meant to end, give it no route.",
+	}
 )
 
 // What follows from a failure.
