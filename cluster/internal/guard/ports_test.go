@@ -3,14 +3,18 @@
 package guard
 
 import (
+	"fmt"
 	"reflect"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/moby/swarmkit/v2/api"
 	"github.com/moby/swarmkit/v2/manager/state/store"
 
 	"satld/internal/model/portaddr"
+	"satld/internal/model/route"
 )
 
 // publishing returns a spec with port 80 once for each list of addresses. An empty list means all.
@@ -73,5 +77,27 @@ func TestPortsShareANumber(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestOneServiceGetsARoute(t *testing.T) {
+	u := newUpdates(t)
+	routed := func(name string) *api.ServiceSpec {
+		spec := using(name, "a")
+		spec.Annotations.Labels = map[string]string{route.Label: "shop.test"}
+		return spec
+	}
+	var all sync.WaitGroup
+	var created atomic.Int32
+	for i := range 8 {
+		all.Go(func() {
+			if _, err := u.CreateService(t.Context(), &api.CreateServiceRequest{Spec: routed(fmt.Sprint("rival", i))}); err == nil {
+				created.Add(1)
+			}
+		})
+	}
+	all.Wait()
+	if err := u.update(routed("web")); created.Load() != 1 || err == nil || !strings.Contains(err.Error(), "belongs to service rival") {
+		t.Errorf("%d services have the route, and an update gets %v", created.Load(), err)
 	}
 }

@@ -4,6 +4,7 @@ package judge
 
 import (
 	"net/netip"
+	"slices"
 	"testing"
 
 	"satld/healthcheck/probe"
@@ -11,6 +12,7 @@ import (
 	"satld/internal/host/sockets"
 	"satld/internal/model/advisory"
 	"satld/internal/model/condition"
+	"satld/internal/model/policy"
 	"satld/traffic/redirect"
 )
 
@@ -67,5 +69,29 @@ func TestStruggle(t *testing.T) {
 				t.Errorf("%s with %+v: struggled %t", name, facts, !counts)
 			}
 		}
+	}
+}
+
+func TestRouteOfARunningTask(t *testing.T) {
+	p := &played{Task: NewTask(taskhealth.Setup{}, taskhealth.Findings{}, ""), now: epoch}
+	p.facts = taskhealth.Facts{OfService: true, Admitted: true, Serves: true, Rules: policy.Full.Grants()}
+	look := func() {
+		p.now = p.now.Add(firstPortCheck)
+		servers := []sockets.Server{{Proto: "tcp", Addr: netip.MustParseAddrPort("0.0.0.0:80")}}
+		p.take(Ended{Track: Track{Role: taskhealth.Sockets}, Sight: taskhealth.Sight{Reading: taskhealth.Read, Servers: servers}})
+	}
+	p.take(Begin{Role: taskhealth.Sockets})
+	look() // the last one, because the task listens
+
+	p.facts.Route = taskhealth.Route{Exists: true, Port: 3000, Unprobed: true}
+	if o := p.take(Reconsider{}); !slices.ContainsFunc(o.orders, func(o Order) bool { return o.Do == Wait }) {
+		t.Fatalf("no look follows the new route: %+v", o.orders)
+	}
+	if look(); !p.evidence.Closed.HasRoute() || !slices.Equal(p.evidence.Closed.Instead, []uint16{80}) {
+		t.Errorf("with the route: %+v", p.evidence.Closed)
+	}
+	p.facts.Route = taskhealth.Route{}
+	if p.take(Reconsider{}); p.evidence.Closed != nil {
+		t.Errorf("without it: %+v", p.evidence.Closed)
 	}
 }
