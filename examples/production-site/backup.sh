@@ -7,8 +7,8 @@ backups=${1:?usage: sh backup.sh DIRECTORY}
 
 mkdir -p "$backups/partial/volumes"
 listed=$(satl volume ls -q --filter label=com.docker.stack.namespace=site)
-# The list lacks the volumes of a node that is down. These two must not be missed without an error.
-for volume in $(printf '%s\n' site_data site_certificates "$listed" | sort -u); do
+# The list lacks the volumes of a node that is down. The database's must not be missed without an error.
+for volume in $(printf '%s\n' site_data "$listed" | sort -u); do
 	satl volume export "$volume" -o "$backups/partial/volumes/$volume.tar"
 done
 tar -cf "$backups/partial/project.tar" -C "$(dirname "$0")" .

@@ -5,5 +5,4 @@ RUN python3 -c 'import gunicorn.app.wsgiapp, gunicorn.workers.gthread, psycopg2'
 COPY --chmod=755 . /app
 WORKDIR /app
 USER nobody
-# Without keep-alive, each request of the proxy is a new connection, which satld gives to the next task.
-CMD ["python3", "-m", "gunicorn", "--bind=:8000", "--threads=8", "--keep-alive=0", "notes:app"]
+CMD ["python3", "-m", "gunicorn", "--bind=:8000", "--threads=8", "notes:app"]

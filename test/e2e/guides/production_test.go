@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -50,11 +51,11 @@ func notesAt(t *testing.T, caFile string) func(context.Context) (string, error) 
 	}
 }
 
-// TestProductionSite runs docs/guides/production-site.md with Caddy, gunicorn and PostgreSQL. Updates lose no
-// request and keep the certificate, even one with a wrong upstream, and a backup brings deleted rows back.
+// TestProductionSite runs docs/guides/production-site.md with gunicorn and PostgreSQL. Updates lose no
+// request and keep the certificate, and a backup brings deleted rows back.
 func TestProductionSite(t *testing.T) {
 	harness.Parallel(t)
-	d := harness.NewDaemon(t)
+	d := harness.NewDaemon(t, "--acme-directory", "off")
 	for _, image := range []func() (string, error){harness.PostgresImage, harness.SiteImage} {
 		archive, err := image()
 		harness.SkipWithoutPackages(t, err)
@@ -70,9 +71,9 @@ func TestProductionSite(t *testing.T) {
 	page.Dir = filepath.Join(page.Dir, "site")
 	backups := []string{"/var/backups/site", filepath.Join(d.Dir, "backups")}
 	// A busy machine exceeds the timeouts. A scheduled snapshot may pause the database, which then refuses an exec.
-	page.Shell(`sed -i -e 's/order: start-first/&, monitor: 1s/' -e 's/^ *replicas: 2/&\n      update_config: {monitor: 1s}/' \
+	page.Shell(`sed -i -e 's/^ *replicas: 2/&\n      update_config: {monitor: 1s}/' \
 			-e 's/^ *satl.ready.http: .*/&\n      satl.ready.timeout: 30s\n    healthcheck: {timeout: 30s, start_interval: 500ms}/' -e 's/-h 127.0.0.1/&, timeout: 30s/' \
-			-e 's/^\( *labels: {satl.health.http: .*\)}/\1, satl.ready.timeout: 30s, satl.ready.start-limit: 1s}\n    healthcheck: {timeout: 30s, start_period: 1s}/' -e '/satl.volume.snapshots: /d' compose.yaml
+			-e '/satl.volume.snapshots: /d' compose.yaml
 		sed -i 's/connect_timeout=2/connect_timeout=30/' app/notes.py`)
 	page.Run("Deploy")
 	if warnings := page.Shell("satl compose up --dry-run 2>&1 >/dev/null"); strings.Contains(warnings, "service site_") {
@@ -90,16 +91,15 @@ func TestProductionSite(t *testing.T) {
 	go func() {
 		load <- loadgen.Run(ctx, loadgen.Config{Call: notes, Rate: 10, Serial: true, Timeout: testutil.Scaled(30 * time.Second)})
 	}()
-	page.Run("Release a new version")
-	// The rollout waits a minute and the timeouts of the liveness probe for the new proxy.
-	shows(t, page.Shell(`sed -i.good s/web:8000/web:8001/ Caddyfile
-		sed -i.good 's/timeout: 30s, start_period/timeout: 5s, interval: 4s, retries: 3, start_period/' compose.yaml
-		satl compose up || echo "exit code $?"
-		mv Caddyfile.good Caddyfile
-		mv compose.yaml.good compose.yaml`), "rolled back", "502", "exit code 1")
-	harness.Eventually(t, 2*time.Minute, "the old tasks have ended", func() bool {
-		return len(strings.Fields(d.Docker("ps", "-q"))) == 4
-	})
+	page.Next("Release a new version")
+	running := func() []string { return slices.Sorted(strings.FieldsSeq(d.Docker("ps", "-q"))) }
+	harness.Eventually(t, 2*time.Minute, "the old tasks have ended", func() bool { return len(running()) == 3 })
+	released := running()
+	page.Next("Release a new version")
+	shows(t, page.Shell("curl -fsS --cacert root.crt --resolve www.localhost:443:127.0.0.1 https://www.localhost/"), "buy tea")
+	if now := running(); !slices.Equal(now, released) {
+		t.Errorf("a new host name has changed the containers from %q to %q", released, now)
+	}
 	stop()
 	if r := <-load; r.Requests == 0 || r.Bodies[before] != r.Requests {
 		t.Errorf("want only the answer %q: %s: %v", before, r, r.Bodies)
@@ -108,7 +108,7 @@ func TestProductionSite(t *testing.T) {
 	}
 
 	page.Run("Back up", backups...)
-	shows(t, page.Shell("ls -R "+backups[1]+"/site-*"), "site_certificates.tar", "site_data.tar", "project.tar")
+	shows(t, page.Shell("ls -R "+backups[1]+"/site-*"), "site_data.tar", "project.tar")
 	backup := harness.ReadTutorial(d, "guides/backup.md")
 	backup.Dir = page.Dir
 	backup.Run("Back up", backups...)
@@ -116,23 +116,18 @@ func TestProductionSite(t *testing.T) {
 	shows(t, backup.Run("Test a backup", backups...), "buy tea")
 	backup.Run("Restore", backups...)
 	done(backup)
-	harness.Eventually(t, time.Minute, "the site has its note again", func() bool {
+	hasNote := func() bool { // its route was removed, so the same CA has signed another certificate
 		after, err := notes(t.Context())
-		return err == nil && after == before
-	})
+		return err == nil && strings.HasPrefix(after, "1: buy tea\ncertificate ")
+	}
+	harness.Eventually(t, time.Minute, "the site has its note again", hasNote)
 
 	page.Run("Change a password")
-	harness.Eventually(t, time.Minute, "the site works with the new password", func() bool {
-		after, err := notes(t.Context())
-		return err == nil && after == before
-	})
+	harness.Eventually(t, time.Minute, "the site works with the new password", hasNote)
 	const rotate = "Rotate a database password"
 	page.Sections[rotate] = harness.ReadTutorial(d, "guides/secrets.md").Sections[rotate]
 	shows(t, page.Run(rotate), "ALTER ROLE\n", "CREATE ROLE\n")
 	shows(t, page.Shell(`satl exec -e PGPASSWORD="$(cat app2_password)" site_db.1 psql -h db -U app2 -c 'TABLE notes' site`), "buy tea")
-	page.Shell(`db=$(satl exec site_web.1 python3 -c 'import socket; print(socket.gethostbyname("db"))')
-		connect="import socket; socket.create_connection(('$db', 5432), 1)"
-		satl exec site_proxy.1 python3 -c "$connect" 2>&1 | grep -E 'timed out|unreachable|refused'`)
 
 	var messages, heartbeats atomic.Int32
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -155,17 +150,11 @@ func TestProductionSite(t *testing.T) {
 // addSecondApplication follows the section of that name. Both projects have a service called web.
 func addSecondApplication(t *testing.T, page *harness.Tutorial) {
 	t.Helper()
-	page.Shell(`satl network create -d overlay edge
-		sed -i -e 's/networks: \[front\]/networks: [front, edge]/' -e 's/^networks:/&\n  edge: {external: true}/' compose.yaml
-		printf 'blog.localhost {\n\ttls internal\n\treverse_proxy blog_web:8000\n}\n' >>Caddyfile
-		mkdir ../blog
-		echo 'services: {web: {image: "caddy:2", pull_policy: missing, entrypoint: "caddy respond --listen :8000 blog", networks: [default, edge]}}' >../blog/compose.yaml
-		echo 'networks: {edge: {external: true}}' >>../blog/compose.yaml
-		(cd ../blog && satl compose up)
+	page.Shell(`mkdir ../blog
+		cd ../blog
+		echo 'services: {web: {image: "caddy:2", pull_policy: missing, entrypoint: "caddy respond --listen :8000 blog", labels: {satl.route: blog.localhost}}}' >compose.yaml
 		satl compose up`)
-	harness.Eventually(t, time.Minute, "the blog has its certificate", func() bool {
-		return page.Shell("curl -fsS --cacert root.crt https://blog.localhost/ || true") == "blog"
-	})
+	shows(t, page.Shell("curl -fsS --cacert root.crt --resolve blog.localhost:443:127.0.0.1 https://blog.localhost/"), "blog")
 	for range 6 {
 		shows(t, page.Shell("curl -fsS --cacert root.crt https://localhost/"), "buy tea")
 	}

@@ -78,6 +78,17 @@ func deployWith(page *harness.Tutorial, override string) {
 	page.Shell("satl compose up --resolve-image never")
 }
 
+// The README's example serves HTTPS, with a certificate that the page about routes shows how to trust.
+func TestREADME(t *testing.T) {
+	harness.Parallel(t)
+	d := harness.NewSite(t, 1, "--acme-directory", "off").Nodes[0] // it has its own ports 80 and 443
+	loadNginx(d)
+	page := harness.ReadTutorial(d, "reference/routes.md")
+	harness.WriteFile(t, filepath.Join(page.Dir, "compose.yaml"), strings.NewReplacer(quickStack...).Replace(firstYAML(t, "../../README.md")))
+	shows(t, page.Shell("satl compose up --resolve-image never"), "https://localhost")
+	shows(t, page.Next("HTTPS"), "nginx answers.")
+}
+
 // The first guides, and those for single tasks, work as they say.
 func TestGuides(t *testing.T) {
 	harness.Parallel(t)
