@@ -16,25 +16,33 @@ import (
 	"satld/test/e2e/internal/harness"
 )
 
+var gatewaySocket = regexp.MustCompile(`/[A-Z2-7]{12}\.sock$`)
+
 // TestSecurityModel compares the sockets that a node listens on with the table
 // under "Security model" in docs/reference/security.md. It fails for a listener that is
 // not in the table and for a row without a listener. Other users of the host
 // must not reach the API.
 func TestSecurityModel(t *testing.T) {
 	harness.Parallel(t)
-	s := harness.NewSite(t, 1,
+	s := harness.NewSite(t, 1, "--acme-directory", "off",
 		"--metrics-addr", "127.0.0.1:9101", "--dashboard-addr", "127.0.0.1:9102", "--apps-addr", "127.0.0.1:9103")
 	d := s.Nodes[0]
 	d.Docker("service", "create", "-q", "--no-resolve-image", "--name", "web", "-p", "8080:80", "--health-cmd", "/app -probe http://127.0.0.1/health",
-		"--health-interval", "1s", "--health-timeout", "20s", "app:1")
-	harness.Eventually(t, 20*time.Second, "the published port answers", func() bool {
-		_, err := s.Fetch(s.Addr(0) + ":8080")
-		return err == nil
-	})
+		"--health-interval", "1s", "--health-timeout", "20s", "--label", "satl.route=web.test,http://"+s.Addr(0), "app:1")
+	for _, port := range []string{":8080", ":80"} {
+		harness.Eventually(t, 20*time.Second, "the service answers on port "+port, func() bool {
+			_, err := s.Fetch(s.Addr(0) + port)
+			return err == nil
+		})
+	}
 
 	rows := map[string]string{ // the row of each listener
 		"unix " + d.Sock:     "`--socket`",
 		"tcp *:2377":         "`--listen-addr`",
+		"tcp 0.0.0.0:80":     "routes",
+		"tcp [::]:80":        "routes",
+		"tcp 0.0.0.0:443":    "routes",
+		"tcp [::]:443":       "routes",
 		"tcp 127.0.0.1:9101": "`--metrics-addr`",
 		"tcp 127.0.0.1:9102": "`--dashboard-addr`",
 		"tcp 127.0.0.1:9103": "`--apps-addr`",
@@ -44,7 +52,7 @@ func TestSecurityModel(t *testing.T) {
 	for _, at := range listeners(d) {
 		row := rows[at]
 		switch {
-		case strings.Contains(at, "/shim-") && strings.HasSuffix(at, ".sock"):
+		case strings.Contains(at, "/shim-") && strings.HasSuffix(at, ".sock"), gatewaySocket.MatchString(at):
 			row = "sockets in the state directory"
 		case strings.HasSuffix(at, ":14"): // port 53 leads there
 			row = "DNS"
