@@ -51,7 +51,7 @@ func (r Route) String() string {
 	if r.Plain {
 		u.Scheme = "http"
 	}
-	return u.String()
+	return strings.ReplaceAll(u.String(), ",", "%2C") // a comma separates routes
 }
 
 func (r Route) hostInURL() string {
