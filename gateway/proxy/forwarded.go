@@ -62,10 +62,13 @@ func parseHop(text string) (netip.Addr, bool) {
 // Proxy, which CGI turns into the variable HTTP_PROXY.
 var forgeable = []string{"Forwarded", "X-Real-Ip", "Client-Ip", "X-Client-Ip", "True-Client-Ip", "X-Url-Scheme", "Front-End-Https", "Proxy"}
 
-// isForgeable reports whether a client must not send a header. CGI and its successors take an underscore for a dash.
+var toDashes = strings.NewReplacer("_", "-", ".", "-")
+
+// isForgeable reports whether a client must not send a header. CGI and its successors take an underscore for a
+// dash, and PHP also a dot.
 func isForgeable(name string) bool {
-	if strings.Contains(name, "_") {
-		name = http.CanonicalHeaderKey(strings.ReplaceAll(name, "_", "-"))
+	if strings.Contains(name, "_") || strings.Contains(name, ".") {
+		name = http.CanonicalHeaderKey(toDashes.Replace(name))
 	}
 	return strings.HasPrefix(name, "X-Forwarded-") || slices.Contains(forgeable, name)
 }
@@ -79,6 +82,11 @@ func (p *Proxy) rewrite(r *httputil.ProxyRequest) {
 		}
 	}
 	delete(h, "Expect") // the server has answered that by the time that the body is read
+	if strings.Contains(strings.ToLower(h.Get("Upgrade")), "h2") {
+		// A tunnel of HTTP/2 would carry requests with any path and any header past the gateway.
+		delete(h, "Upgrade")
+		delete(h, "Connection")
+	}
 
 	c := p.clientOf(r.In)
 	values := []string{c.addr.String(), r.In.Host, "http"}

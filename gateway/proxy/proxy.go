@@ -126,12 +126,24 @@ func (p *Proxy) indexHosts() {
 	p.hosts.Store(&hosts)
 }
 
-// find returns the route of a request, or nil. It compares the path as a task would understand it.
-func (p *Proxy) find(host, requested string) *binding {
+// find returns the route of a request, or nil. Tasks get the path as it was sent, and only some resolve "..". So a
+// path has no route if that decides it: /admin/../api must not reach /admin of the service that has /api.
+func (p *Proxy) find(host string, requested *url.URL) *binding {
 	bindings := (*p.hosts.Load())[host]
-	if len(bindings) > 0 && bindings[0].Path != "" {
-		requested = path.Clean(requested)
+	if len(bindings) == 0 || requested.Opaque != "" { // a task may read another host and path from x:http://host/path
+		return nil
 	}
+	if bindings[0].Path == "" {
+		return &bindings[0]
+	}
+	found := covering(bindings, path.Clean(requested.Path))
+	if strings.Contains(requested.Path, "/..") && found != covering(bindings, requested.Path) {
+		return nil
+	}
+	return found
+}
+
+func covering(bindings []binding, requested string) *binding {
 	for i := range bindings {
 		if bindings[i].Covers(requested) {
 			return &bindings[i]
@@ -153,7 +165,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writePage(w, r, http.StatusOK, answer)
 		return
 	}
-	found := p.find(host, r.URL.Path)
+	found := p.find(host, r.URL)
 	switch {
 	case found == nil:
 		writePage(w, r, http.StatusNotFound, "No site has this address.\n")
