@@ -37,6 +37,7 @@ func (s *service) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	if !a.failed() {
 		s.retries.earn()
+		s.retries.acquit(req)
 	}
 	return a.resp, a.err
 }
@@ -91,7 +92,8 @@ func (s *service) repeatAnswered(req *http.Request, first attempt) attempt {
 
 // retries is what a service remembers of its failed retries.
 type retries struct {
-	debt atomic.Int32
+	debt       atomic.Int32
+	lastKiller atomic.Pointer[time.Time] // when it was noted
 
 	mu      sync.Mutex
 	killers map[uint64]time.Time // until when, by killerKey
@@ -110,7 +112,7 @@ func (r *retries) earn() {
 var killerSeed = maphash.MakeSeed()
 
 func killerKey(req *http.Request) uint64 {
-	return maphash.String(killerSeed, req.Host+req.URL.RequestURI())
+	return maphash.Comparable(killerSeed, [...]string{req.Method, req.Host, req.URL.Path, req.URL.RawQuery})
 }
 
 // kills reports whether the same request has lately broken its connections to two tasks. It may be what crashes them.
@@ -120,10 +122,21 @@ func (r *retries) kills(req *http.Request) bool {
 	return time.Now().Before(r.killers[killerKey(req)])
 }
 
+// acquit forgets the suspicion of a request that has succeeded. It has only met two tasks that failed together.
+func (r *retries) acquit(req *http.Request) {
+	if last := r.lastKiller.Load(); last == nil || time.Since(*last) >= killerMemory {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.killers, killerKey(req))
+}
+
 func (r *retries) noteKiller(req *http.Request) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
+	r.lastKiller.Store(&now)
 	maps.DeleteFunc(r.killers, func(_ uint64, until time.Time) bool { return !now.Before(until) })
 	if r.killers == nil {
 		r.killers = make(map[uint64]time.Time)

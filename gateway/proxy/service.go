@@ -101,6 +101,8 @@ func (s *service) update(next *Service) {
 	switch {
 	case gained, !v.awaited:
 		s.gap.Store(nil)
+	case len(v.serving) == 0 && len(s.view.Load().serving) > 0:
+		s.gap.Store(new(time.Now())) // an earlier gap may have ended without a request to notice it
 	case len(v.serving) == 0:
 		s.gap.CompareAndSwap(nil, new(time.Now()))
 	}
@@ -146,19 +148,20 @@ type attempt struct {
 }
 
 // deliver sends a request to the first task that accepts a connection, and waits if none does. It chooses the task in
-// last only if no other accepts.
+// last only if no other accepts, and after a pause: a process that crashes may close its listener last.
 func (s *service) deliver(req *http.Request, recallable bool, last *upstream.Task) attempt {
 	var deadline time.Time
 	for {
 		v := s.view.Load()
 		a := s.offer(req, v, recallable, last)
-		if a.task == nil && last != nil && slices.Contains(v.serving, last) {
+		hasWaited := !deadline.IsZero()
+		if a.task == nil && hasWaited && slices.Contains(v.serving, last) {
 			a = s.send(req, last, recallable)
 		}
 		if a.task != nil {
 			return a
 		}
-		if deadline.IsZero() {
+		if !hasWaited {
 			deadline = time.Now().Add(WaitLimit)
 		}
 		if !s.wait(req.Context(), v, deadline) {
