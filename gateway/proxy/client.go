@@ -38,7 +38,9 @@ func limitClient(w http.ResponseWriter, r *http.Request) (_ http.ResponseWriter,
 	}
 	return streamWriter{w, control}, func() {
 		body.stop()
-		setDeadline(control.SetWriteDeadline, stallLimit) // for what is still buffered
+		if r.Context().Err() == nil { // the timer would keep a stream that its client has reset in memory
+			setDeadline(control.SetWriteDeadline, stallLimit) // for what is still buffered
+		}
 	}
 }
 
@@ -112,8 +114,16 @@ func (b *requestBody) stop() {
 
 // bodyFailure returns why the client has not delivered the body of a request, or nil.
 func bodyFailure(r *http.Request) error {
-	if b, ok := r.Body.(*requestBody); ok && b.failure.Load() != nil {
-		return *b.failure.Load()
+	b, ok := r.Body.(*requestBody)
+	if !ok {
+		return nil
+	}
+	if r.Context().Err() != nil { // net/http ends the context before the failed read returns
+		b.reading.Lock()
+		defer b.reading.Unlock()
+	}
+	if failure := b.failure.Load(); failure != nil {
+		return *failure
 	}
 	return nil
 }
