@@ -159,7 +159,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 func (k *Keeper) adopt(l *link, sockets []int) {
 	defer closeSockets(sockets)
 	k.add(l)
-	if l.Stage != accepting {
+	if l.Stage != accepting || len(l.Setup.Listeners) == 0 { // the daemon may have died before it gave the first order
 		return
 	}
 	k.inherited = l.Table
@@ -196,6 +196,7 @@ func (k *Keeper) pass(ctx context.Context) outcome {
 	k.mu.Lock()
 	o := outcome{asked: k.asked, faults: map[nodefault.Label]string{}}
 	sites := k.sites()
+	k.outcome.running = k.outcome.running || len(sites) > 0 // Flush and ShutDown must wait for one that this pass starts
 	k.mu.Unlock()
 	o.table = k.tableOf(sites)
 	k.forgetEnded()

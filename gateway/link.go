@@ -145,13 +145,27 @@ func (l *link) countAnswers() {
 
 func (l *link) behind() bool { return l.unanswered.Load() > 0 }
 
-// tell sends an order. If that fails, the link is gone.
+// tell sends an order. If that fails, the link is gone, and the gateway is asked to end.
 func (l *link) tell(o order, sockets []int, limit time.Duration) {
 	l.unanswered.Add(1)
 	l.Stage = max(l.Stage, o.Stage)
 	if l.conn.SetWriteDeadline(time.Now().Add(limit)) != nil || send(l.conn, o, sockets) != nil {
-		l.conn.Close()
+		l.abandon()
 	}
+}
+
+// abandon closes a link that may hold half an order. A gateway that is only slow would otherwise go on accepting
+// clients with an outdated table, so it finds its last order on another connection.
+func (l *link) abandon() {
+	defer l.conn.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), answerLimit)
+	defer cancel()
+	c, err := unixsock.Dial(ctx, filepath.Dir(l.socket), filepath.Base(l.socket))
+	if err != nil {
+		return // it has ended
+	}
+	defer c.Close()
+	_ = send(c, order{Stage: stopping}, nil) // likewise
 }
 
 // await waits until the gateway has carried out all orders.

@@ -89,6 +89,7 @@ func serve(ctx context.Context, control *net.UnixListener) error {
 		default:
 		}
 	}}
+	defer time.AfterFunc(2*startLimit, p.exitIfUnused).Stop()
 	go func() {
 		for {
 			c, err := control.AcceptUnix()
@@ -110,12 +111,19 @@ func serve(ctx context.Context, control *net.UnixListener) error {
 	}
 }
 
+// exitIfUnused ends a gateway whose daemon has given up before the first order.
+func (p *process) exitIfUnused() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.proxy == nil {
+		p.exit(nil)
+	}
+}
+
 // follow carries out the orders of one daemon until that is gone.
 func (p *process) follow(c *net.UnixConn) {
 	defer c.Close()
-	if p.greet(c) != nil {
-		return
-	}
+	_ = p.greet(c) // a daemon that has hung up may have left an order
 	for {
 		o, sockets, err := receive[order](c)
 		if err != nil {
