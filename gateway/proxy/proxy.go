@@ -215,5 +215,5 @@ func writePage(w http.ResponseWriter, r *http.Request, status int, text string) 
 	h.Set("Cache-Control", "no-store")
 	closeIfUnread(h, r)
 	w.WriteHeader(status)
-	_, _ = io.WriteString(w, text) // the client may be gone
+	_, _ = io.WriteString(w, text) //nolint:gosec // it is plain text, and the client may be gone
 }

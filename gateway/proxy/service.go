@@ -201,7 +201,7 @@ func (s *service) firstChoice(tasks int, repeated bool) int {
 }
 
 func (s *service) send(req *http.Request, task *upstream.Task, recallable bool) attempt {
-	resp, interim, err := task.Send(req, recallable)
+	resp, interim, err := task.Send(req, recallable) //nolint:bodyclose // the attempt passes it on
 	if errors.Is(err, upstream.ErrUnreached) {
 		return attempt{}
 	}
