@@ -176,22 +176,28 @@ type usage struct {
 
 func usageOf(d *harness.Daemon) (u usage) {
 	d.T.Helper()
-	// Indexes of the fields of proc_pid_stat(5) that follow the name.
-	const cminflt, utime, stime, tick = 8, 11, 12, 10 * time.Millisecond
 	for _, pid := range harness.ProcessesOf(d.Dir + "/") {
 		if program, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid)); filepath.Base(program) != "satld" {
 			continue
 		}
-		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-		must(d.T, err)
-		_, rest, _ := strings.Cut(string(stat), ") ")
-		field := func(i int) int {
-			n, err := strconv.Atoi(strings.Fields(rest)[i])
-			must(d.T, err)
-			return n
-		}
-		u.cpu += time.Duration(field(utime)+field(stime)) * tick
-		u.childFaults += field(cminflt)
+		one := usageOfProcess(d.T, pid)
+		u.cpu += one.cpu
+		u.childFaults += one.childFaults
 	}
 	return u
+}
+
+func usageOfProcess(t *testing.T, pid int) usage {
+	t.Helper()
+	// Indexes of the fields of proc_pid_stat(5) that follow the name.
+	const cminflt, utime, stime, tick = 8, 11, 12, 10 * time.Millisecond
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	must(t, err)
+	_, rest, _ := strings.Cut(string(stat), ") ")
+	field := func(i int) int {
+		n, err := strconv.Atoi(strings.Fields(rest)[i])
+		must(t, err)
+		return n
+	}
+	return usage{cpu: time.Duration(field(utime)+field(stime)) * tick, childFaults: field(cminflt)}
 }
