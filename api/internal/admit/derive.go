@@ -87,7 +87,7 @@ func (t derivation) level() policy.Level {
 		}
 		return stored
 	}
-	if facts.OfCompose(t.Labels) || facts.IsMigration(t.Labels) {
+	if facts.OfCompose(t.Labels) || facts.IsMigration(t.Labels) || route.In(t.Labels) {
 		return policy.Full
 	}
 	return policy.SafeRollouts
@@ -114,7 +114,7 @@ func (t derivation) derives(level policy.Level) policy.Settings {
 		return 0
 	case !chosen && policy.Of(t.cluster).Level == policy.Full:
 		return level.Derives() | policy.OfRollouts | policy.OfTraffic
-	case level == policy.SafeRollouts && route.In(t.Labels): // only an ejection frees the requests that wait for a task that hangs
+	case level == policy.SafeRollouts && route.In(t.Labels): // until it gets Full; only an ejection frees the requests on a task that hangs
 		return level.Derives() | policy.Eject
 	}
 	return level.Derives()

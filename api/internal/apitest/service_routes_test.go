@@ -13,6 +13,7 @@ import (
 
 	engine "satld/api"
 	"satld/healthcheck"
+	"satld/internal/model/policy"
 	"satld/internal/model/route"
 	"satld/swarmspec"
 )
@@ -94,16 +95,28 @@ func TestRouteRefusals(t *testing.T) {
 	}
 }
 
-func TestRoutedServiceEjects(t *testing.T) {
-	for labels, want := range map[string]string{"": "", shopRoute: "true", shopRoute + `, "satl.preset": "none"`: "", shopRoute + `, "satl.traffic.eject": "false"`: "false"} {
-		f := newFixture(t)
-		id, _ := f.create(t, siteSpec("web", labels, "", ""))
+func TestDefaultsOfARoutedService(t *testing.T) {
+	f := newFixture(t)
+	check := func(id string, level policy.Level, ejects string) {
+		t.Helper()
 		f.cluster.Store().View(func(tx store.ReadTx) {
-			if got := store.GetService(tx, id).Spec.Annotations.Labels[healthcheck.LabelEject]; got != want {
-				t.Errorf("with %s, ejection is %q, want %q", labels, got, want)
+			if labels := store.GetService(tx, id).Spec.Annotations.Labels; policy.Of(labels).Level != level || labels[healthcheck.LabelEject] != ejects {
+				t.Errorf("labels %v, want level %v and ejection %q", labels, level, ejects)
 			}
 		})
 	}
+	routed, _ := f.create(t, siteSpec("routed", `"satl.route": "routed.test"`, "", ""))
+	check(routed, policy.Full, "true")
+	declining, _ := f.create(t, siteSpec("declining", `"satl.route": "declining.test", "satl.preset": "none"`, "", ""))
+	check(declining, policy.Specification, "")
+
+	// The other defaults would replace its tasks.
+	plain, _ := f.create(t, siteSpec("plain", "", "", ""))
+	check(plain, policy.SafeRollouts, "")
+	if status, body := f.updateSite(t, plain, siteSpec("plain", shopRoute, "", "")); status != 200 {
+		t.Fatal(body)
+	}
+	check(plain, policy.SafeRollouts, "true")
 }
 
 // fakeGateway has the routes, or says why not.
