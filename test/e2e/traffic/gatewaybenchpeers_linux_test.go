@@ -188,7 +188,8 @@ func (p *peer) write(config *template.Template) string {
 
 func (p *peer) command(argv ...string) *exec.Cmd {
 	cmd := exec.Command("nsenter", append([]string{"--net=" + harness.NetnsDir + p.node.NodeNS(0), "--"}, argv...)...)
-	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+p.config.Dir, "XDG_DATA_HOME="+p.config.Dir)
+	// Those written in Go collect garbage as rarely as the gateway.
+	cmd.Env = append(os.Environ(), "GOGC=400", "XDG_CONFIG_HOME="+p.config.Dir, "XDG_DATA_HOME="+p.config.Dir)
 	return cmd
 }
 
