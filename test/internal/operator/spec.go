@@ -15,6 +15,7 @@ import (
 	"satld/internal/host/platform"
 	"satld/internal/model/facts"
 	"satld/internal/model/policy"
+	"satld/internal/model/route"
 	"satld/test/internal/schedule"
 )
 
@@ -38,6 +39,16 @@ const settingsLabel = "test.settings"
 // Port returns the port that a service publishes.
 func Port(name string) uint16 { return uint16(8080 + slices.Index(schedule.Services, name)) }
 
+const hostFormat = "site%d.test"
+
+// Host returns the host of a service's route, or "".
+func Host(s schedule.Service) string {
+	if !s.Has(schedule.Route) {
+		return ""
+	}
+	return fmt.Sprintf(hostFormat, s[schedule.Route])
+}
+
 // TargetPort returns the port to which that leads.
 func TargetPort(s schedule.Service) uint16 { return uint16(80 + s[schedule.Port]) }
 
@@ -53,6 +64,9 @@ func ListenPort(s schedule.Service) uint16 {
 func Settings(labels map[string]string, replicas uint64) (schedule.Service, error) {
 	s, err := schedule.ParseService(labels[settingsLabel])
 	s[schedule.Replicas] = int(replicas)
+	if routes := route.Of(labels); err == nil && len(routes) > 0 {
+		_, err = fmt.Sscanf(routes[0].Host, hostFormat, &s[schedule.Route])
+	}
 	return s, err
 }
 
@@ -113,8 +127,8 @@ func keepsPlainTimes(s schedule.Service) bool {
 func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
 
 func serviceLabels(s schedule.Service) map[string]string {
-	s[schedule.Replicas] = 0 // scaling changes no label
-	labels := map[string]string{settingsLabel: s.String()}
+	s[schedule.Replicas] = 0                                                                             // scaling changes no label
+	labels := map[string]string{settingsLabel: s.With(schedule.Setting{Field: schedule.Route}).String()} // a rollback may keep the route
 	set := func(f schedule.Field, label, value string) {
 		if s.Has(f) {
 			labels[label] = value
@@ -148,6 +162,7 @@ func serviceLabels(s schedule.Service) map[string]string {
 	}
 	set(schedule.Eject, "satl.traffic.eject", "true")
 	set(schedule.KeepConnections, "satl.traffic.keep-connections", "true")
+	set(schedule.Route, route.Label, "http://"+Host(s))
 	set(schedule.Rebalance, "satl.rebalance", "true")
 	set(schedule.MaxDelay, "satl.restart.max-delay", fmt.Sprint(s[schedule.MaxDelay], "s"))
 	if s.Has(schedule.Compose) {

@@ -16,6 +16,7 @@ func TestGeneratedSchedulesSurviveTheirText(t *testing.T) {
 	for f := range fields {
 		unusedFields[f] = true
 	}
+	delete(unusedFields, Route)
 	wrongPort := false
 	for seed := range uint64(500) {
 		s := Generate(seed)

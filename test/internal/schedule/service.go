@@ -61,6 +61,7 @@ const (
 	Safe         // it has the default policy, with the pace of PresetWithPace. Without either field, it has the preset none
 	Compose      // it has the mark of satl compose
 	Derived      // it is given no replica ID for its Unnamed volume, as by `service create`
+	Route        // the number of its route's host. Only the simulation plays it, and Generate leaves it to sim.WithRoutes
 
 	// These are for the job.
 	Every    // minutes between its runs
@@ -157,7 +158,7 @@ var fieldNames = []string{
 	Parallelism: "parallelism", OnFailure: "on-failure", Canaries: "canaries", Standby: "standby", PromoteAfter: "promote-after",
 	RequiresDB: "requires-db", AfterDB: "after-db", ReplaceParallelism: "replace-parallelism", DrainTime: "drain-time",
 	FailOpen: "fail-open", Eject: "eject", KeepConnections: "keep-connections", Rebalance: "rebalance", Note: "note", Stacked: "stacked",
-	Unnamed: "unnamed", Preset: "preset", Safe: "safe", Compose: "compose", Derived: "derived", AppHealth: "app-health", LongRequests: "long-requests", Every: "every", Timeout: "timeout", AfterWeb: "after-web",
+	Unnamed: "unnamed", Preset: "preset", Safe: "safe", Compose: "compose", Derived: "derived", Route: "route", AppHealth: "app-health", LongRequests: "long-requests", Every: "every", Timeout: "timeout", AfterWeb: "after-web",
 }
 
 var valueNames = [fields][]string{

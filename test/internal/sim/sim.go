@@ -34,6 +34,9 @@ type Rule string
 const (
 	Request        Rule = "request"         // no request fails while a healthy task exists
 	Connection     Rule = "connection"      // an open one leaves a broken task, and no other
+	Routed         Rule = "routed"          // a GET through a route does not fail while a healthy task exists
+	PostOnce       Rule = "post-once"       // a gateway never repeats a POST
+	Rerouted       Rule = "rerouted"        // a route has one service, all gateways learn of a change, and that replaces no task
 	LastTask       Rule = "last-task"       // satld does not stop the last serving task
 	Quorum         Rule = "quorum"          // nor a member that its majority needs
 	HighestSlot    Rule = "highest-slot"    // nor, in a scale-down, one in a lower slot
@@ -80,6 +83,7 @@ type Result struct {
 	Trace    string
 	Requests promise.Tally
 	Measured promise.Tally // those during schedule.Measure
+	Routed   promise.Tally // the GETs through routes, which the other two leave out
 }
 
 func (r Result) String() string { return fmt.Sprintf("%s: %s", r.Broken, r.Detail) }

@@ -42,6 +42,9 @@ func TestCluster(t *testing.T) {
 	for _, file := range glob(t, *scripts) {
 		t.Run("script="+scriptName(file), func(t *testing.T) { play(t, p, read(t, file), false, func(promise.Tally) {}) })
 	}
+	for _, file := range glob(t, "testdata/routes/*.steps") {
+		t.Run("route="+scriptName(file), func(t *testing.T) { testLossless(t, p, read(t, file)) })
+	}
 	t.Run("failure", func(t *testing.T) { testFailure(t, p) })
 	t.Run("lost-name", func(t *testing.T) { testLostName(t, p) })
 	for _, issue := range promise.KnownIssues() {
@@ -51,7 +54,7 @@ func TestCluster(t *testing.T) {
 	var sum seedTally
 	t.Cleanup(func() { sum.report(t) })
 	for _, seed := range selectedSeeds() {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { play(t, p, schedule.Generate(seed), *shrink, sum.add) })
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { play(t, p, generate(seed), *shrink, sum.add) })
 	}
 }
 
@@ -145,5 +148,8 @@ func report(t *testing.T, s schedule.Schedule, r Result) {
 		t.Errorf("%v\n\nAs a file in testdata, these steps are a test:\n\n%v\n%s", r, s, r.Trace)
 	case *trace:
 		t.Logf("\n%v\n%s\n%v", s, r.Trace, r.Requests)
+	}
+	if r.Routed.Sent > 0 {
+		t.Logf("GETs through routes:\n%v", r.Routed)
 	}
 }

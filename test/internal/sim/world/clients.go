@@ -22,10 +22,11 @@ const (
 	byPort way = iota // the port that its machine publishes
 	byName
 	byVirtualIP
+	byRoute // see visitor
 )
 
 func (w way) String() string {
-	return [...]string{byPort: "port", byName: "name", byVirtualIP: "virtual IP"}[w]
+	return [...]string{byPort: "port", byName: "name", byVirtualIP: "virtual IP", byRoute: "route"}[w]
 }
 
 // client sends a request to a service at each tick. Those that use a name or a virtual IP run beside
@@ -269,6 +270,9 @@ func (c *client) relayOf(t target) (next *process, relayed bool) {
 func (c *client) servedBy(p *process) bool {
 	if c.way == byPort {
 		return p.answers() && !p.refuses()
+	}
+	if c.way == byRoute {
+		return p.answers()
 	}
 	return p.answers() && slices.ContainsFunc(p.addrs, c.network.Subnet.Contains)
 }

@@ -32,6 +32,7 @@ import (
 	"satld/internal/host/imageuse"
 	"satld/internal/host/registries"
 	"satld/internal/model/events"
+	"satld/internal/model/route"
 	"satld/internal/util/loop"
 	"satld/network"
 	"satld/test/internal/memnet"
@@ -48,6 +49,7 @@ type daemon struct {
 	sockets *memnet.Process
 	monitor *healthcheck.Monitor
 	table   *traffic.Table
+	keeper  *keeper
 	volumes *volume.Store
 	exec    *executor.Executor
 	node    *cluster.Node
@@ -81,8 +83,10 @@ func (m *machine) startDaemon() (err error) {
 func (d *daemon) open(ctx context.Context) (err error) {
 	dir, name, log, events, networks := d.m.dir, d.m.name.String(), d.logger(), new(events.Log), fakeNetworks{d}
 	d.monitor = healthcheck.NewMonitor(healthcheck.Options{Logger: log})
+	d.keeper = newKeeper(d)
 	d.table = traffic.New(traffic.Config{
 		Redirector: fakeFilter{d}, Addresses: fakeClaims{d}, Logger: log, SettleRemote: 5 * time.Second, Subnets: networks.subnets, Network: networks.named, Lost: d.lose,
+		Gateway: d.keeper.flush,
 		Peers: func(ctx context.Context) error {
 			if !loop.Closed(d.opened) {
 				return nil
@@ -96,6 +100,7 @@ func (d *daemon) open(ctx context.Context) (err error) {
 	d.exec, err = executor.Open(ctx, executor.Config{
 		StateDir: dir, Hostname: name, Boot: strconv.Itoa(d.m.boots), Runtime: fakeRuntime{d: d}, Images: fakeImages{d: d}, Networks: networks,
 		Volumes: measuredVolumes{d.volumes, d.m}, Traffic: d.table, Monitor: d.monitor, NewProbe: d.m.newProbe, Leader: leader{d}, Events: events, Logger: log,
+		ReportFaults: func(labels map[string]string) { labels[route.EngineLabel] = "80 443" },
 	})
 	if err != nil {
 		return err
@@ -103,7 +108,7 @@ func (d *daemon) open(ctx context.Context) (err error) {
 	d.table.Settled()
 	d.node, err = cluster.Open(ctx, cluster.Config{
 		StateDir: dir, Hostname: name, ListenAddr: "0.0.0.0:2377", Sockets: d.sockets, Routes: d.sockets,
-		Executor: d.exec, Volumes: d.volumes, Traffic: d.table, Reach: fakeClaims{d}.update, Tunnels: networks, Logger: log,
+		Executor: d.exec, Volumes: d.volumes, Traffic: d.table, Reach: fakeClaims{d}.update, Tunnels: networks, Gateway: d.keeper, Logger: log,
 		Health:  func(serviceID string) any { return d.api.LocalHealth(serviceID) },
 		NodeAPI: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { d.api.NodeAPI().ServeHTTP(w, r) }),
 		Overlay: func(id string) bool { return networks.named(id).Overlay },
@@ -139,7 +144,7 @@ func (d *daemon) open(ctx context.Context) (err error) {
 }
 
 func (d *daemon) run() {
-	stopLower := d.start(d.monitor.Run, d.table.Run, func(ctx context.Context) error { d.volumes.Resume(ctx); return nil })
+	stopLower := d.start(d.monitor.Run, d.table.Run, d.keeper.run, func(ctx context.Context) error { d.volumes.Resume(ctx); return nil })
 	stopUpper := d.start(d.node.Run, d.bridges.Run, d.changes.Run, d.api.Run, d.serveAPI, d.apps.Run)
 	d.stop = func() {
 		stopUpper()

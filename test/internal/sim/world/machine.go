@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"satld/cluster/peers"
+	"satld/gateway/proxy"
 	"satld/internal/util/loop"
 	"satld/network"
 	"satld/test/internal/promise"
@@ -22,7 +23,9 @@ type machine struct {
 	name    schedule.Node
 	addr    netip.Addr // its first one, see currentAddr
 	dir     string
-	daemon  *daemon // nil while none runs
+	daemon  *daemon      // nil while none runs
+	gateway *proxy.Proxy // nil while it knows no route
+	booted  time.Time    // when it was last off or outside
 	off     bool
 	outside bool // it has left the cluster, or is a new machine that has not joined
 	boots   int
@@ -106,6 +109,9 @@ func (m *machine) lacksManagerSince(t time.Time) bool {
 // observe records the machine's condition.
 func (m *machine) observe() {
 	now := time.Now()
+	if m.off || m.outside {
+		m.booted = now
+	}
 	if !m.awake() {
 		m.asleep = now
 	} else {
@@ -187,6 +193,7 @@ func (m *machine) unplug() (repair func()) {
 // losePower drops everything but the disk.
 func (m *machine) losePower() {
 	m.off, m.pools, m.relays, m.virtual = true, nil, nil, redirect.Virtual{}
+	m.gateway = nil
 	m.boots++
 	for _, p := range m.processes {
 		p.dropAll(promise.LostMachine)

@@ -73,7 +73,7 @@ func (s *service) halfDeployed(tx store.ReadTx) string {
 		return "" // an undo or a rollback has returned the migration to the version of a removed service
 	}
 	completed := migration[schedule.Migration] == schedule.GoodMigration && s.w.versionsOf(s.name).migrated >= version
-	if completed && !reached {
+	if completed && !reached && !s.lostRoute() {
 		return fmt.Sprintf("the migration of %s to v%d has completed, and the deploy does not go on", s.name, version)
 	}
 	if s.spec[schedule.Stacked] == schedule.Atomically && !reached {

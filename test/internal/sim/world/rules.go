@@ -122,6 +122,7 @@ func (p *process) checkWriters() {
 func (s *service) checkStop(p *process) {
 	s.w.readSpecs()
 	s.checkShutdown(p)
+	s.checkRerouted(p)
 	if s.release(); p.released || len(p.knownTo) == 0 {
 		return
 	}

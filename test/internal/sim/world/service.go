@@ -32,6 +32,10 @@ type service struct {
 	moved             time.Time // when a move or rollback of its volume last began
 	processes         []*process
 	clients           []*client
+	visitors          map[*machine]*visitor
+	rerouted          time.Time // when its route last changed
+	wantedRoute       int       // by the last update
+	keepsTasks        bool      // it was up to date at that change
 	spikeEnds         time.Time
 	lackedCalm        map[*machine]time.Time // see watchOverload
 	ejectsSince       time.Time              // when an update last turned ejection on
@@ -58,7 +62,7 @@ func (w *world) service(id string) *service {
 	if i := slices.IndexFunc(w.services, func(s *service) bool { return s.id == id }); i >= 0 {
 		return w.services[i]
 	}
-	s := &service{w: w, id: id, placed: map[string]bool{}, lackedCalm: map[*machine]time.Time{}}
+	s := &service{w: w, id: id, placed: map[string]bool{}, lackedCalm: map[*machine]time.Time{}, visitors: map[*machine]*visitor{}}
 	w.services = append(w.services, s)
 	return s
 }
@@ -89,7 +93,7 @@ func (s *service) announce(step schedule.Step) (refused func()) {
 		s.scalings = append(earlier, scaling{time.Now(), spec.With(step.Settings...)[schedule.Replicas]})
 		return func() { s.scalings = earlier }
 	case schedule.Update:
-		s.paused = false
+		s.paused, s.wantedRoute = false, spec.With(step.Settings...)[schedule.Route]
 	case schedule.Rollback:
 		s.paused, s.askedBack = false, true
 	case schedule.Remove:
@@ -102,6 +106,7 @@ func (s *service) announce(step schedule.Step) (refused func()) {
 
 // change records a new spec.
 func (s *service) change(spec schedule.Service) {
+	s.noteRoute(spec)
 	if s.spec[schedule.Replicas] > 1 {
 		s.replica.soleSince = time.Now()
 	}

@@ -50,6 +50,7 @@ func (w *world) readSpecs() {
 					w.job.read(tx, stored)
 				}
 			}
+			w.checkRouteOwners(tx)
 			w.countWaiting(tx)
 			for _, s := range w.services {
 				s.checkPlacement(tx)

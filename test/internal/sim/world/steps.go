@@ -33,6 +33,7 @@ func (w *world) play(step schedule.Step) {
 	if step.Op != schedule.Wait {
 		w.logf("%v", step)
 		w.disturb()
+		w.locked(func() { w.noteStep(step) })
 	}
 	switch {
 	case step.Op == schedule.Wait:
@@ -41,6 +42,7 @@ func (w *world) play(step schedule.Step) {
 		w.measure(step.For)
 	case step.Op == schedule.Settle:
 		w.settle()
+		w.locked(func() { w.atRest = true })
 	case step.Op == schedule.Expect:
 		w.locked(func() { w.expect(step) })
 	case step.Op == schedule.Alarm, step.Op == schedule.Recovery:

@@ -3,8 +3,8 @@
 // Package world plays a schedule on a simulated cluster, and judges it by the rules of
 // docs/internals/invariants.md. It needs a virtual clock, and leaves its goroutines running: see package sim.
 //
-// Each machine runs the daemon's own parts, from the API to the traffic table. The runtime, images,
-// networks, packet filter, the sockets of probes and the links between nodes are fakes. The rules look
+// Each machine runs the daemon's own parts, from the API to the traffic table, and the gateway's proxy. The runtime,
+// images, networks, packet filter, the sockets of probes and the links between nodes are fakes. The rules look
 // at these, and take from the store only what the operator has asked for, the orders to stop, and the
 // states of nodes and rollouts.
 package world
@@ -49,6 +49,9 @@ type world struct {
 	step     int
 	tally    promise.Tally
 	measured promise.Tally // see schedule.Measure
+	routed   promise.Tally // see visitor
+	visits   []*visit      // by their IDs
+	atRest   bool          // since the last schedule.Settle, steps have only changed routes
 
 	disturbed    time.Time // by the last step, or the end of a fault
 	rolesChanged time.Time
@@ -86,7 +89,7 @@ func Play(s schedule.Schedule, cfg Config) sim.Result {
 		w.settleMessages()
 		w.locked(func() {
 			if !w.failed {
-				w.result <- sim.Result{Requests: w.tally, Measured: w.measured}
+				w.result <- sim.Result{Requests: w.tally, Measured: w.measured, Routed: w.routed}
 			}
 		})
 	}()
@@ -132,6 +135,7 @@ func (w *world) sendRequests() {
 		for _, c := range s.clients {
 			c.ask()
 		}
+		s.sendVisits()
 	}
 }
 
@@ -147,7 +151,7 @@ func (w *world) logf(format string, args ...any) {
 
 // broken ends the simulation; the caller holds the lock.
 func (w *world) broken(rule sim.Rule, format string, args ...any) {
-	if r := (sim.Result{Broken: rule, Detail: fmt.Sprintf(format, args...), Steps: w.step, Requests: w.tally, Measured: w.measured}); !w.failed {
+	if r := (sim.Result{Broken: rule, Detail: fmt.Sprintf(format, args...), Steps: w.step, Requests: w.tally, Measured: w.measured, Routed: w.routed}); !w.failed {
 		w.failed = true
 		w.logf("BROKEN %v", r)
 		w.logTasks()
