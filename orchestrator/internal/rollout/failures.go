@@ -163,6 +163,7 @@ func giveUp(s *snapshot.Snapshot, last *snapshot.Task) intent.Write {
 	service.Spec, service.SpecVersion = *service.PreviousSpec, service.PreviousSpecVersion
 	service.PreviousSpec, service.PreviousSpecVersion = nil, nil
 	CarryReplicaID(s, &service.Spec, true)
+	keepRoutesIfTaken(s, &service.Spec)
 	rollback := rolloutstate.State{Phase: rolloutstate.RollingBack, Trigger: rolloutstate.Automatic, Detail: why, StartedAt: s.Now}
 	write := storeState(service, rollback)
 	write.Revisions = s.Concluding(service, revision.Failed, rollback.Message())
