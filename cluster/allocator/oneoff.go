@@ -59,7 +59,8 @@ func planOneOff(tx store.ReadTx, s *api.Service, self string, req oneoff.Request
 	for n := range storepeek.EachNetwork(tx) {
 		networks[n.ID] = n
 	}
-	t.Networks = attachments(t, s, networks)
+	// The command gets no traffic, although its service may have a route.
+	t.Networks = slices.DeleteFunc(attachments(t, s, networks), func(at *api.NetworkAttachment) bool { return at.Network.Spec.Ingress })
 
 	o := oneoff.Order{Request: req, Task: oneoff.Task{Task: t}}
 	for _, ref := range t.Spec.GetContainer().Secrets {
