@@ -37,7 +37,7 @@ const (
 type visitor struct {
 	client
 	debt   int       // retryPrice for each failed retry, less the requests that have succeeded since
-	killed time.Time // when a GET last broke two connections
+	killed time.Time // when a GET last broke two connections; zero once one has succeeded
 }
 
 // visit is one such request.
@@ -160,6 +160,9 @@ func (v *visit) account(status int) {
 	switch {
 	case status == http.StatusOK:
 		v.debt = max(0, v.debt-1)
+		if v.method == http.MethodGet {
+			v.killed = time.Time{}
+		}
 	case len(v.attempts) == 2:
 		v.debt += retryPrice
 		if v.attempts[0].status == 0 && v.attempts[1].status == 0 {
