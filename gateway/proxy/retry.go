@@ -14,7 +14,7 @@ import (
 	"satld/gateway/proxy/internal/upstream"
 )
 
-// The budget counts only the retries that fail, because only they add load in vain. It starts with 10 of them, and
+// A budget counts only the retries that fail, because only they add load in vain. It starts with 10 of them, and
 // each 10 requests that succeed earn one. So one broken task of two costs nothing, although half of all requests
 // are repeated. If all tasks shed load, they get at most 10 % more requests than they answer.
 const (
@@ -36,7 +36,8 @@ func (s *service) RoundTrip(req *http.Request) (*http.Response, error) {
 		a = s.repeat(req, a)
 	}
 	if !a.failed() {
-		s.retries.earn()
+		s.retries.ofStatuses.earn()
+		s.retries.ofBreaks.earn()
 		s.retries.acquit(req)
 	}
 	return a.resp, a.err
@@ -51,13 +52,10 @@ func (s *service) repeat(req *http.Request, first attempt) attempt {
 	if errors.Is(first.err, upstream.ErrRecalled) { // the daemon has judged that the other tasks can take it
 		return s.deliver(req, false, first.task)
 	}
-	if !s.retries.affordable() {
-		return first
-	}
 	if first.err == nil {
 		return s.repeatAnswered(req, first)
 	}
-	if s.retries.kills(req) {
+	if !s.retries.ofBreaks.affordable() || s.retries.kills(req) {
 		return first
 	}
 	second := s.deliver(req, false, first.task)
@@ -65,7 +63,7 @@ func (s *service) repeat(req *http.Request, first attempt) attempt {
 		return second
 	}
 	if second.failed() {
-		s.retries.spend()
+		s.retries.ofBreaks.spend()
 	}
 	if second.err != nil {
 		s.retries.noteKiller(req)
@@ -75,6 +73,9 @@ func (s *service) repeat(req *http.Request, first attempt) attempt {
 
 // repeatAnswered asks another task after an error status. The first response stands unless there is a better one.
 func (s *service) repeatAnswered(req *http.Request, first attempt) attempt {
+	if !s.retries.ofStatuses.affordable() {
+		return first
+	}
 	second := s.offer(req, s.view.Load(), false, first.task)
 	if second.task == nil {
 		return first
@@ -86,26 +87,30 @@ func (s *service) repeatAnswered(req *http.Request, first attempt) attempt {
 	if second.err == nil {
 		second.resp.Body.Close()
 	}
-	s.retries.spend()
+	s.retries.ofStatuses.spend()
 	return first
 }
 
 // retries is what a service remembers of its failed retries.
 type retries struct {
-	debt       atomic.Int32
+	// With one budget, pages that always fail would leave nothing for the crash of a task.
+	ofStatuses, ofBreaks budget
+
 	lastKiller atomic.Pointer[time.Time] // when it was noted
 
 	mu      sync.Mutex
 	killers map[uint64]time.Time // until when, by killerKey
 }
 
-func (r *retries) affordable() bool { return r.debt.Load() <= maxDebt-failedRetryCost }
+type budget struct{ debt atomic.Int32 }
 
-func (r *retries) spend() { r.debt.Add(failedRetryCost) }
+func (b *budget) affordable() bool { return b.debt.Load() <= maxDebt-failedRetryCost }
 
-func (r *retries) earn() {
-	if r.debt.Load() > 0 {
-		r.debt.Add(-1)
+func (b *budget) spend() { b.debt.Add(failedRetryCost) }
+
+func (b *budget) earn() {
+	if b.debt.Load() > 0 {
+		b.debt.Add(-1)
 	}
 }
 

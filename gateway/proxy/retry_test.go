@@ -168,6 +168,20 @@ func TestBudgetSparesTasksThatShedLoad(t *testing.T) {
 	}
 }
 
+func TestFailingPageLeavesTheBudgetForCrashes(t *testing.T) {
+	onPipes(t, func(r *rig) {
+		x, y := r.task(fails(500)), r.task(fails(500))
+		r.pool(x.Endpoint, y.Endpoint)
+		for range maxDebt {
+			r.get("/bug")
+		}
+		r.pool(r.task(breaks).Endpoint, r.task(says("ok")).Endpoint)
+		for range 2 {
+			r.expect(r.get("/"), 200, "ok")
+		}
+	})
+}
+
 func TestRequestThatKillsTasks(t *testing.T) {
 	onPipes(t, func(r *rig) {
 		var kills, left atomic.Int32
