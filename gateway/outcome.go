@@ -106,6 +106,25 @@ func (o outcome) has(routes []route.Route) bool {
 	return !slices.ContainsFunc(routes, func(r route.Route) bool { return !held[r] })
 }
 
+// Endpoints returns the tasks to which the gateway sends the requests that arrive on a port. ok is false unless it serves that port.
+func (k *Keeper) Endpoints(port uint16) (endpoints []netip.AddrPort, ok bool) {
+	k.mu.Lock()
+	o := k.outcome
+	k.mu.Unlock()
+	serves := port == k.cfg.HTTP.Port() && o.servesHTTP || port == k.cfg.HTTPS.Port() && o.serves
+	if !serves {
+		return nil, false
+	}
+	for _, s := range o.table.Services {
+		for _, e := range s.Endpoints {
+			if e.State == route.Serving {
+				endpoints = append(endpoints, e.Addr)
+			}
+		}
+	}
+	return endpoints, true
+}
+
 // ShutDown ends the gateway for as long as this daemon runs, and waits for that until ctx is done.
 func (k *Keeper) ShutDown(ctx context.Context) error {
 	k.mu.Lock()

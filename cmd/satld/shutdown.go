@@ -142,6 +142,9 @@ func (d *daemon) portEndpoints(p porthealth.Port) (endpoints []netip.AddrPort, c
 			return pool.Endpoints, current
 		}
 	}
+	if endpoints, ok := d.gateway.Endpoints(p.Number); ok && p.Proto == "tcp" {
+		return endpoints, true
+	}
 	return nil, current
 }
 
