@@ -65,8 +65,7 @@ func (p *probes) probeOf(c *Container, pid int, s healthcheck.Settings) probe.Pr
 
 // target returns how a probe reaches a container: at its own address, and not at a published port.
 func (p *probes) target(c *Container, r Record) probe.Target {
-	t := probe.Target{Runner: p.runtime, ContainerID: r.RuntimeID(), Opened: c.noteProbe}
-	t.RoutePort = func() uint16 { return c.record().RoutePort() }
+	t := probe.Target{Runner: p.runtime, ContainerID: r.RuntimeID(), Opened: c.noteProbe, RoutePort: c.awaitRoutePort}
 	if r.Host {
 		t.Addr, t.Addr6, t.Shared = netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback(), true
 		return t

@@ -41,6 +41,18 @@ func (r *run) seekPort(ctx context.Context) {
 	}
 }
 
+// awaitRoutePort implements probe.Target.RoutePort. A probe must not report a port as closed that has only yet to settle.
+func (c *Container) awaitRoutePort(ctx context.Context) uint16 {
+	ctx, cancel := context.WithTimeout(ctx, portSettles+portSettles/2)
+	defer cancel()
+	for {
+		rec, changed := c.watch()
+		if port := rec.RoutePort(); port != 0 || !rec.SeeksPort() || !loop.Wait(ctx, changed, -1) {
+			return port
+		}
+	}
+}
+
 // onlyServerPort returns the one port among some that may be meant for clients, or 0.
 func onlyServerPort(listening []uint16) uint16 {
 	ports := slices.Compact(slices.Sorted(slices.Values(listening)))

@@ -27,8 +27,8 @@ type Target struct {
 	// Dial opens a connection. nil connects directly, and ignores proxies in
 	// the environment.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// RoutePort returns the port for a probe that has none, or 0 while that is not known.
-	RoutePort func() uint16
+	// RoutePort returns the port for a probe that has none, or 0 while that is not known. It may wait briefly.
+	RoutePort func(context.Context) uint16
 	// Opened is told where each connection comes from, and closed is called after its end; optional.
 	Opened func(from net.Addr) (closed func())
 
@@ -110,7 +110,7 @@ func (t Target) connect(ctx context.Context, port uint16, c *TLS, timeout time.D
 		return link{}, new(noAddress())
 	}
 	if port == 0 && t.RoutePort != nil {
-		if port = t.RoutePort(); port == 0 {
+		if port = t.RoutePort(ctx); port == 0 {
 			return link{}, &Result{ExitCode: 1, Outcome: "refused", Phase: PhaseConnect, By: Nothing, Output: "no port to probe: the task listens on none, or on several"}
 		}
 	}
