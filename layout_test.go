@@ -434,7 +434,7 @@ func TestOneFileKnowsTheFlagsOfBackends(t *testing.T) {
 			if !ok || called[field] || !slices.Contains(flags, field.Sel.Name) {
 				return true
 			}
-			ofPackage := slices.Contains([]string{"traffic", "condition", "peers"}, types.ExprString(field.X))
+			ofPackage := slices.Contains([]string{"traffic", "condition", "peers", "route"}, types.ExprString(field.X))
 			if name := types.ExprString(field); !ofPackage && !slices.Contains(others, name) {
 				t.Errorf("%s: %s: use Backend.Standing or a condition.Choice", fset.Position(field.Pos()), name)
 			}

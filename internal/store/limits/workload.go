@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"satld/internal/model/route"
 	"satld/internal/store/storepeek"
 )
 
@@ -61,7 +60,7 @@ func (w workload) tasksSize(spec *api.ServiceSpec, size int64) int64 {
 			size += w.networks[n.Target]
 		}
 	}
-	if publishes(spec) || route.In(spec.Annotations.Labels) {
+	if publishes(spec) {
 		size += w.networks[w.ingress]
 	}
 	if spec.Task.LogDriver == nil && w.cluster != nil {
