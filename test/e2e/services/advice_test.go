@@ -20,6 +20,7 @@ import (
 	"satld/api/satl"
 	"satld/internal/model/remedy"
 	"satld/test/e2e/internal/harness"
+	"satld/test/testutil"
 )
 
 // mapping is a part of a Compose file.
@@ -61,7 +62,7 @@ func TestAllAdviceHasACase(t *testing.T) {
 // A user merges the YAML that satl prints into the file, and deploys that.
 func TestAdviceCures(t *testing.T) {
 	harness.Parallel(t)
-	d := harness.Loaded(t)
+	d := harness.Loaded(t, "--gateway-http-addr", fmt.Sprint("127.0.0.1:", testutil.FreePort(t)))
 	turns := make(chan struct{}, 12)
 	ports := make(chan int, 7) // as many as a daemon has to itself
 	for i := range cap(ports) {

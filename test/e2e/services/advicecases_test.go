@@ -125,6 +125,10 @@ var brokenProjects = []brokenProject{
 		name: "alias", settings: settings{remedy.ProbePort}, says: "use its port 80",
 		web: `{labels: {satl.health.http: /health, satl.health.port: "8000"}, ` + quickProbe + `}`,
 	},
+	{
+		name: "route", settings: settings{remedy.RoutePort}, says: "use its port 80",
+		web: `{labels: {satl.route: "http://advice.test", satl.route.port: "8000", satl.health.http: /health}, ` + quickProbe + `}`,
+	},
 	{name: "unprobed", settings: settings{remedy.Ports}, says: "use its port 80", cured: isReached, web: `{ports: ["PORT:8000"]}`},
 	{name: "noprobe", settings: settings{remedy.ProbeTCP}, says: "at least probe its port", web: `{` + published + `}`},
 	{name: "worker", settings: settings{remedy.NoProbe}, says: "If it needs none", web: `{command: [sleep, "1000"]}`},
