@@ -3,17 +3,20 @@
 package labelflag
 
 import (
+	"slices"
 	"testing"
 
 	"satld/executor"
 	"satld/healthcheck"
 	"satld/internal/host/platform"
+	"satld/internal/model/route"
 	"satld/volume"
 )
 
 func TestLabelFlagsSetKnownLabels(t *testing.T) {
+	others := []string{platform.ImageLabel, executor.LabelStopCommand, route.LabelPort}
 	for _, f := range ServiceFlags {
-		if !f.Service && !healthcheck.IsLabel(f.Label) && !healthcheck.IsReadyLabel(f.Label) && f.Label != platform.ImageLabel && f.Label != executor.LabelStopCommand {
+		if !f.Service && !healthcheck.IsLabel(f.Label) && !healthcheck.IsReadyLabel(f.Label) && !slices.Contains(others, f.Label) {
 			t.Errorf("--%s sets %s, which the daemon does not know", f.Name, f.Label)
 		}
 	}
