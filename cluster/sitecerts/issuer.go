@@ -278,6 +278,7 @@ func (i *Issuer) order(ctx context.Context, r Record, s site) {
 	case ctx.Err() != nil:
 	case err != nil:
 		r.fail(describe(err), time.Now())
+		r.Unreached = isUnreached(err)
 		r.RetryAt = time.Now().Add(pauseAfter(r.Failures))
 		i.cfg.Log.Warn("cannot get a certificate; retrying", "host", r.Host, "err", r.Failure, "retry_at", r.RetryAt)
 	default:

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -100,6 +101,13 @@ func (ca *acmeCA) forgetAccount() {
 	ca.mu.Lock()
 	defer ca.mu.Unlock()
 	ca.account = acme.Account{}
+}
+
+// isUnreached reports whether the CA has found no gateway of this cluster under a name.
+func isUnreached(err error) bool {
+	problem, _ := errors.AsType[acme.Problem](err)
+	types := []string{acme.ProblemTypeDNS, acme.ProblemTypeConnection, acme.ProblemTypeUnauthorized, acme.ProblemTypeIncorrectResponse, acme.ProblemTypeTLS}
+	return slices.Contains(types, problem.Type)
 }
 
 // describe returns why an attempt has failed, in the CA's own words if it has any.

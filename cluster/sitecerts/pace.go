@@ -108,5 +108,5 @@ func (r *Record) accept(c Certificate) {
 
 // fail notes why an attempt has failed.
 func (r *Record) fail(why string, now time.Time) {
-	r.Failure, r.FailingSince = why, cmp.Or(r.FailingSince, now)
+	r.Failure, r.Unreached, r.FailingSince = why, false, cmp.Or(r.FailingSince, now)
 }

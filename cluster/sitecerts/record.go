@@ -64,6 +64,7 @@ type Record struct {
 	Orders       []time.Time `json:",omitempty"` // when those within orderWindow began, oldest first
 	Failures     int         `json:",omitempty"` // in a row; an order counts as one until it has succeeded
 	Failure      string      `json:",omitempty"` // why the last attempt has failed
+	Unreached    bool        `json:",omitempty"` // the reason is that the CA has found no gateway under the name
 	FailingSince time.Time   `json:",omitzero"`
 	RetryAt      time.Time   `json:",omitzero"`
 	Revision     uint64      `json:",omitempty"` // that of the host's services at the last order

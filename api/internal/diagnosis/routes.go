@@ -87,7 +87,7 @@ func unreachableTask(in *Input) *problem.Problem {
 func missingCertificate(in *Input) *problem.Problem {
 	for _, c := range in.certificates {
 		if c.Failure != "" && (c.PEM == nil || c.StandIn()) {
-			return in.has(problem.NoCertificate.With(certificateFacts(c))).Since(c.FailingSince)
+			return in.has(problem.NoCertificate.With(certificateFacts(c))).Lead(dnsAdvice(c)...).Since(c.FailingSince)
 		}
 	}
 	return nil
@@ -98,7 +98,7 @@ func expiringCertificate(in *Input) *problem.Problem {
 		switch f := certificateFacts(c); {
 		case c.PEM == nil, in.Now.Before(c.WarnAt()):
 		case c.Failure != "":
-			return in.has(problem.Expiring.With(f), problem.RenewalFailure.With(f)).Since(c.WarnAt())
+			return in.has(problem.Expiring.With(f), problem.RenewalFailure.With(f)).Lead(dnsAdvice(c)...).Since(c.WarnAt())
 		case c.Source == sitecerts.FromSecret && c.Thumbprint == "":
 			f.Source = c.Origin
 			return in.has(problem.Expiring.With(f), problem.RenewSecret.With(f)).Since(c.WarnAt())
@@ -112,7 +112,7 @@ func expiringCertificate(in *Input) *problem.Problem {
 func failingRenewals(x *exam) (all remarks) {
 	for _, c := range x.certificates {
 		if c.Failure != "" && c.PEM != nil && !c.StandIn() && x.Now.Before(c.WarnAt()) {
-			all = append(all, x.has(problem.RenewalFails.With(certificateFacts(c))))
+			all = append(all, x.has(problem.RenewalFails.With(certificateFacts(c))).Lead(dnsAdvice(c)...))
 		}
 	}
 	return all
@@ -120,6 +120,13 @@ func failingRenewals(x *exam) (all remarks) {
 
 func certificateFacts(c sitecerts.Record) given {
 	return given{Names: []string{c.Host}, Text: c.Failure, Until: c.NotAfter}
+}
+
+func dnsAdvice(c sitecerts.Record) []problem.Statement {
+	if !c.Unreached {
+		return nil
+	}
+	return []problem.Statement{problem.ReachCluster.With(certificateFacts(c))}
 }
 
 // nameRoutePort returns the advice for a task that listens on other ports than the one which its routes lead to.

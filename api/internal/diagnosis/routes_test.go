@@ -4,6 +4,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -88,6 +89,16 @@ func TestRoutes(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
+		}
+	}
+}
+
+func TestOnlyAnUnreachedNameIsAMatterOfDNS(t *testing.T) {
+	for _, unreached := range []bool{true, false} {
+		w := newWorld()
+		w.certificates = []sitecerts.Record{{Host: "shop.example.com", Failure: "refused", Unreached: unreached}}
+		if advice := missingCertificate(&w.Input).Words().Advice; strings.HasPrefix(advice, "Check that the DNS records of shop.example.com") != unreached {
+			t.Errorf("unreached %t: %s", unreached, advice)
 		}
 	}
 }

@@ -27,8 +27,7 @@ var (
 	ChooseRoutePort = Statement{try: "Name the one for visitors with {setting}.", settings: settings{remedy.RoutePort}}
 )
 
-const reachTheCluster = "Check that the DNS records of {names} lead to this cluster, and that its port 80 is open to the internet. " +
-	"satld keeps trying, and tries at once when the service changes."
+const keepsTrying = "satld keeps trying, and tries at once when the service changes."
 
 // Problems of gateways and certificates, for which no version of a service is to blame.
 var (
@@ -45,11 +44,12 @@ var (
 	}
 	NoCertificate = Statement{
 		reason: "certificate-missing", class: satl.RouteFails, cause: "{names} has no certificate that browsers trust: {text}",
-		seen: "the cluster's own CA signs for it meanwhile", try: reachTheCluster,
+		seen: "the cluster's own CA signs for it meanwhile", try: keepsTrying,
 	}
 	Expiring       = Statement{reason: "certificate-expires", class: satl.RouteFails, cause: "the certificate of {names} expires at {until}"}
-	RenewalFailure = Statement{cause: "{cause}, and is not renewed: {text}", try: reachTheCluster}
+	RenewalFailure = Statement{cause: "{cause}, and is not renewed: {text}", try: keepsTrying}
+	ReachCluster   = Statement{try: "Check that the DNS records of {names} lead to this cluster, and that its port 80 is open to the internet."}
 	RenewSecret    = Statement{seen: "it comes from secret {source}", try: "Create a secret with its successor, and the label satl.route.certificate=true."}
 
-	RenewalFails = Statement{note: satl.RenewalFails, cause: "the certificate of {names} is valid until {until}, and is not renewed: {text}", try: reachTheCluster}
+	RenewalFails = Statement{note: satl.RenewalFails, cause: "the certificate of {names} is valid until {until}, and is not renewed: {text}", try: keepsTrying}
 )
