@@ -36,7 +36,7 @@ func limitClient(w http.ResponseWriter, r *http.Request) (_ http.ResponseWriter,
 			}
 		}
 	}
-	return streamWriter{w, control}, func() {
+	return &streamWriter{ResponseWriter: w, control: control}, func() {
 		body.stop()
 		if r.Context().Err() == nil { // the timer would keep a stream that its client has reset in memory
 			setDeadline(control.SetWriteDeadline, stallLimit) // for what is still buffered
@@ -136,22 +136,52 @@ func closeIfUnread(h http.Header, r *http.Request) {
 	}
 }
 
-// streamWriter limits each write to a stream of HTTP/2, which a client can stall while its connection works.
+// streamWriter limits each write to a stream of HTTP/2, which a client can stall while its connection works. It has
+// its own timer, because each deadline of a stream is a message to the goroutine of its connection.
 type streamWriter struct {
 	http.ResponseWriter
 	control *http.ResponseController
+
+	mu      sync.Mutex
+	writing bool // control must not be used once the handler may have returned
+	stall   *time.Timer
 }
 
 // Write implements io.Writer.
-func (w streamWriter) Write(p []byte) (int, error) {
-	setDeadline(w.control.SetWriteDeadline, stallLimit)
-	defer setDeadline(w.control.SetWriteDeadline, 0)
+func (w *streamWriter) Write(p []byte) (int, error) {
+	w.beginWrite()
+	defer w.endWrite()
 	return w.ResponseWriter.Write(p)
 }
 
 // FlushError is for http.ResponseController.
-func (w streamWriter) FlushError() error {
-	setDeadline(w.control.SetWriteDeadline, stallLimit)
-	defer setDeadline(w.control.SetWriteDeadline, 0)
+func (w *streamWriter) FlushError() error {
+	w.beginWrite()
+	defer w.endWrite()
 	return w.control.Flush()
+}
+
+func (w *streamWriter) beginWrite() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.writing = true; w.stall == nil {
+		w.stall = time.AfterFunc(stallLimit, w.abort)
+	} else {
+		w.stall.Reset(stallLimit)
+	}
+}
+
+func (w *streamWriter) endWrite() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.writing = false
+	w.stall.Stop()
+}
+
+func (w *streamWriter) abort() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.writing {
+		setDeadline(w.control.SetWriteDeadline, -time.Second)
+	}
 }
