@@ -56,6 +56,7 @@ type node struct {
 	mu        sync.Mutex
 	pool      route.Pool
 	publisher string
+	stopping  bool // the publisher is
 }
 
 func newNode(t *testing.T) *node {
@@ -125,7 +126,11 @@ func (n *node) change(edit func()) {
 
 func (n *node) AwaitComplete(context.Context) bool { return true }
 func (n *node) Changed() <-chan struct{}           { return n.changed.Next() }
-func (n *node) HasService(name string) bool        { return n.Publisher(n.cfg.HTTP) == name }
+
+func (n *node) HasService(name string) bool {
+	publisher, _ := n.Publisher(n.cfg.HTTP)
+	return publisher == name
+}
 
 func (n *node) RoutePool(string) route.Pool {
 	n.mu.Lock()
@@ -133,10 +138,10 @@ func (n *node) RoutePool(string) route.Pool {
 	return n.pool
 }
 
-func (n *node) Publisher(netip.AddrPort) string {
+func (n *node) Publisher(netip.AddrPort) (name string, stopping bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.publisher
+	return n.publisher, n.stopping
 }
 
 // daemon runs a keeper until stop is called.

@@ -21,6 +21,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"satld/gateway/proxy"
@@ -32,6 +33,8 @@ import (
 const (
 	// heartbeat is how often a gateway must answer although nothing changes.
 	heartbeat = 2 * time.Second
+	// hangLimit is how long a gateway may not answer until it is killed, so that its clients connect to the next one.
+	hangLimit = 10 * time.Second
 	// The pause after a failed start grows between these.
 	firstBackoff, maxBackoff = 100 * time.Millisecond, 10 * time.Second
 )
@@ -43,8 +46,8 @@ type Table interface {
 	// Changed returns a channel that is closed at the next change of a backend.
 	Changed() <-chan struct{}
 	RoutePool(serviceID string) route.Pool
-	// Publisher returns the name of a service or container that publishes a TCP port, or "".
-	Publisher(addr netip.AddrPort) string
+	// Publisher returns the name of a service or container that publishes a TCP port, or "", and whether it is stopping.
+	Publisher(addr netip.AddrPort) (name string, stopping bool)
 	HasService(name string) bool
 }
 
@@ -67,9 +70,10 @@ type Config struct {
 
 // Keeper keeps the gateway of this node running and up to date.
 type Keeper struct {
-	cfg     Config
-	nudge   chan struct{}
-	fetcher *fetcher
+	cfg       Config
+	nudge     chan struct{}
+	fetcher   *fetcher
+	killAfter time.Duration // hangLimit, except in tests
 
 	// Only Run uses these.
 	http, https *port
@@ -99,7 +103,7 @@ type outcome struct {
 
 // New returns a keeper that is ready to run.
 func New(cfg Config) *Keeper {
-	k := &Keeper{cfg: cfg, nudge: make(chan struct{}, 1)}
+	k := &Keeper{cfg: cfg, nudge: make(chan struct{}, 1), killAfter: hangLimit}
 	k.http, k.https = newPort(cfg.HTTP, false, nodefault.GatewayHTTP), newPort(cfg.HTTPS, true, nodefault.GatewayHTTPS)
 	k.fetcher = newFetcher(cfg.Fetch, k.nudge, cfg.Log)
 	return k
@@ -299,10 +303,11 @@ func (k *Keeper) current(wanted setup) *link {
 	return nil
 }
 
-// update gives each gateway a table. One that does not answer is retired, but not killed: it may only be slow.
+// update gives each gateway a table. One that does not answer is first retired, because it may only be slow.
 func (k *Keeper) update(ctx context.Context, table proxy.Table) {
 	for _, l := range k.links {
 		if l.behind() {
+			k.killIfHung(ctx, l)
 			continue
 		}
 		l.tell(order{Change: table.Since(l.Table)}, nil, answerLimit)
@@ -311,6 +316,17 @@ func (k *Keeper) update(ctx context.Context, table proxy.Table) {
 			k.cfg.Log.Error("gateway does not answer; starting another")
 			l.tell(order{Stage: retired}, nil, answerLimit)
 		}
+	}
+}
+
+func (k *Keeper) killIfHung(ctx context.Context, l *link) {
+	// The short wait is for a machine that was suspended, with both processes.
+	if time.Since(l.askedAt) < k.killAfter || !errors.Is(l.await(ctx, portRetry), context.DeadlineExceeded) || l.PID <= 0 {
+		return
+	}
+	k.cfg.Log.Error("gateway hangs; killing it", "pid", l.PID)
+	if err := syscall.Kill(l.PID, syscall.SIGKILL); err != nil {
+		k.cfg.Log.Warn("cannot kill the gateway", "err", err)
 	}
 }
 

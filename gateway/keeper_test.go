@@ -173,6 +173,22 @@ func (n *node) awaitFault(k *Keeper, want string) {
 	})
 }
 
+func TestGatewayThatStaysFrozenIsKilled(t *testing.T) {
+	n := newNode(t)
+	k := New(n.cfg)
+	k.killAfter = 0
+	k.SetDirectory(directory(plain))
+	ctx, cancel := context.WithCancel(n.ctx)
+	ended := make(chan error, 1)
+	go func() { ended <- k.Run(ctx) }()
+	defer func() { cancel(); n.must(<-ended) }()
+	n.must(k.Await(n.ctx, plain))
+	frozen := n.started()[0]
+	n.must(syscall.Kill(frozen, syscall.SIGSTOP))
+	n.await("it is gone", func() bool { return syscall.Kill(frozen, 0) != nil })
+	n.expectAnswer("ok")
+}
+
 func TestPublisherKeepsItsPort(t *testing.T) {
 	n := newNode(t)
 	k, _ := n.serving(n.cfg)
@@ -182,8 +198,11 @@ func TestPublisherKeepsItsPort(t *testing.T) {
 		t.Errorf("Await: %v", err)
 	}
 	n.expectNothing()
-	n.change(func() { n.publisher = "" })
+	n.change(func() { n.stopping = true })
 	n.awaitFault(k, "")
+	n.expectNothing()
+	n.change(func() { n.publisher, n.stopping = "", false })
+	n.must(k.Await(n.ctx, plain))
 	n.expectAnswer("ok")
 }
 

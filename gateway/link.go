@@ -44,6 +44,7 @@ type link struct {
 
 	socket     string // its path
 	conn       *net.UnixConn
+	askedAt    time.Time // when it got the oldest order that it may not have answered
 	unanswered atomic.Int32
 	answered   loop.Signal
 	gone       <-chan struct{}
@@ -147,7 +148,9 @@ func (l *link) behind() bool { return l.unanswered.Load() > 0 }
 
 // tell sends an order. If that fails, the link is gone, and the gateway is asked to end.
 func (l *link) tell(o order, sockets []int, limit time.Duration) {
-	l.unanswered.Add(1)
+	if l.unanswered.Add(1) == 1 {
+		l.askedAt = time.Now()
+	}
 	l.Stage = max(l.Stage, o.Stage)
 	if l.conn.SetWriteDeadline(time.Now().Add(limit)) != nil || send(l.conn, o, sockets) != nil {
 		l.abandon()

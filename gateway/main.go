@@ -141,7 +141,7 @@ func (p *process) follow(c *net.UnixConn) {
 
 func (p *process) greet(c *net.UnixConn) error {
 	p.mu.Lock()
-	h := hello{Setup: p.setup, Stage: p.stage}
+	h := hello{PID: os.Getpid(), Setup: p.setup, Stage: p.stage}
 	if p.proxy != nil {
 		h.Table = p.proxy.Table()
 	}

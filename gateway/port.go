@@ -36,6 +36,7 @@ type port struct {
 
 	err                 error  // why it has no sockets
 	publisher           string // the service that has kept it from them
+	clearing            bool   // its tasks are stopping
 	busySince, lastBusy time.Time
 }
 
@@ -92,7 +93,8 @@ func (p *port) claim(table Table, now time.Time) {
 	if len(p.addrs) == 0 {
 		return
 	}
-	if name := table.Publisher(p.addrs[0]); name != "" {
+	name, stopping := table.Publisher(p.addrs[0])
+	if p.clearing = stopping; name != "" {
 		p.close()
 		p.publisher = name
 		p.block(fmt.Errorf("service %s publishes port %d", name, p.addrs[0].Port()), now)
@@ -166,7 +168,7 @@ func listenOn(addr netip.AddrPort) (fd int, err error) {
 
 // problem returns why the gateway lacks the port. A brief conflict, as with the sockets of a service that has just ended, is none.
 func (p *port) problem() error {
-	if p.lastBusy.Sub(p.busySince) < neighbourAfter {
+	if p.clearing || p.lastBusy.Sub(p.busySince) < neighbourAfter {
 		return nil
 	}
 	return p.err

@@ -50,6 +50,7 @@ const (
 
 // hello is the first message on a connection. It lets a daemon continue where the last one stopped.
 type hello struct {
+	PID   int
 	Setup setup
 	Stage stage
 	Table proxy.Table

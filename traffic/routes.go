@@ -83,15 +83,20 @@ func routeState(c condition.Choice, p condition.Pool) route.State {
 }
 
 // Publisher returns the name of a service or container that publishes a TCP port on an address, or "". One that has
-// only a single address leaves the others free.
-func (t *Table) Publisher(addr netip.AddrPort) (name string) {
+// only a single address leaves the others free. stopping means that all containers with the port are about to end.
+func (t *Table) Publisher(addr netip.AddrPort) (name string, stopping bool) {
 	takes := func(p redirect.Port) bool {
 		return p.Published == addr.Port() && p.Proto == "tcp" && (p.Key().AnyHost() || p.HostIP == addr.Addr())
 	}
+	stays := false
 	for _, r := range t.records() {
-		if own := cmp.Or(r.ServiceName, r.Name); (name == "" || own < name) && slices.ContainsFunc(r.Ports, takes) {
+		if !slices.ContainsFunc(r.Ports, takes) {
+			continue
+		}
+		if own := cmp.Or(r.ServiceName, r.Name); name == "" || own < name {
 			name = own
 		}
+		stays = stays || r.choice.Stop == condition.Live
 	}
-	return name
+	return name, name != "" && !stays
 }

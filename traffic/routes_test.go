@@ -56,7 +56,7 @@ func TestPublisher(t *testing.T) {
 	for text, want := range map[string]string{
 		"0.0.0.0:8080": "web", "192.0.2.1:8080": "web", "0.0.0.0:53": "", "192.0.2.1:80": "admin", "192.0.2.2:80": "", "0.0.0.0:80": "",
 	} {
-		if got := table.Publisher(netip.MustParseAddrPort(text)); got != want {
+		if got, stopping := table.Publisher(netip.MustParseAddrPort(text)); got != want || stopping {
 			t.Errorf("%s is published by %q, want %q", text, got, want)
 		}
 	}
