@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -26,6 +27,11 @@ type supplied struct {
 
 // CheckSecret returns an error if a secret is labelled as a certificate, but is none that a gateway could use.
 func CheckSecret(labels map[string]string, data []byte) error {
+	for name := range labels {
+		if strings.HasPrefix(name, route.Label) && name != route.LabelCertificate {
+			return fmt.Errorf("unknown label %q: did you mean %s?", name, route.LabelCertificate) //nolint:staticcheck // a question, as for services
+		}
+	}
 	value, labelled := labels[route.LabelCertificate]
 	if !labelled {
 		return nil

@@ -73,7 +73,7 @@ func (c *Change) admit(ctx context.Context) error {
 		return err
 	}
 	for _, step := range []func() error{
-		c.admitAddresses, c.checkLinuxNodes, complete, c.checkPortNodes, c.admitRoutes, c.admitRelations, resolveNetworks, c.convert, c.checkCanaries,
+		c.admitAddresses, c.checkLinuxNodes, complete, c.checkPortNodes, c.admitRoutes, c.admitRelations, resolveNetworks, c.convert, c.checkCanaries, c.checkRouteMove,
 	} {
 		if err := step(); err != nil {
 			return err

@@ -314,7 +314,7 @@ var knownLabels = slices.Concat(healthcheck.Labels(), healthcheck.ReadyLabels(),
 
 // serviceLabelWarnings warns about misspelled or misplaced labels of a service and of its containers.
 func serviceLabelWarnings(spec *swarm.ServiceSpec) []string {
-	warnings := slices.Concat(labelWarnings(spec.Labels, misspelled), labelWarnings(spec.TaskTemplate.ContainerSpec.Labels, misspelled), unusedPortWarnings(spec))
+	warnings := slices.Concat(labelWarnings(spec.Labels, misspelled), labelWarnings(spec.TaskTemplate.ContainerSpec.Labels, misspelled), routeLabelWarnings(spec))
 	if why := unreadStatusFile(spec); why != "" {
 		warnings = append(warnings, fmt.Sprintf("the file of label %s is not read: %s", apps.LabelFile, why))
 	}

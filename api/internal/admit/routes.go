@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -16,8 +17,11 @@ import (
 	"satld/api/satl"
 	"satld/cluster/objects"
 	"satld/healthcheck"
+	"satld/internal/model/dockerlabel"
+	"satld/internal/model/facts"
 	"satld/internal/model/portaddr"
 	"satld/internal/model/route"
+	"satld/internal/model/stacks"
 	"satld/internal/model/traits"
 	"satld/internal/store/storepeek"
 	"satld/internal/util/fault"
@@ -30,6 +34,9 @@ func placeRouteLabels(spec *swarm.ServiceSpec, current *api.Service) error {
 	c := spec.TaskTemplate.ContainerSpec
 	if c == nil {
 		return nil // admitRuntime refuses it
+	}
+	if routes, set := c.Labels[route.Label]; set && checkRoutes(routes) != "" { // here, the error can name the user's key
+		return inStack(spec, under(keyContainerLabels, errLabel(route.Label, "%s", checkRoutes(routes))))
 	}
 	var storedRoutes, storedPort string
 	if current != nil {
@@ -86,12 +93,31 @@ func admitRouteSettings(spec *swarm.ServiceSpec) error {
 	return nil
 }
 
-// unusedPortWarnings is no refusal, because taking a site's route away must not need another change, which would replace its tasks.
-func unusedPortWarnings(spec *swarm.ServiceSpec) []string {
-	if spec.TaskTemplate.ContainerSpec.Labels[route.LabelPort] == "" || route.In(spec.Labels) {
-		return nil
+// routeLabelWarnings warns of labels that were probably meant for routes. A port without a route is not refused,
+// because taking a site's route away would then need another change, which replaces its tasks.
+func routeLabelWarnings(spec *swarm.ServiceSpec) (warnings []string) {
+	routes, ofTasks := route.Of(spec.Labels), spec.TaskTemplate.ContainerSpec.Labels
+	if len(routes) == 0 && ofTasks[route.LabelPort] != "" {
+		return []string{fmt.Sprintf("label %s has no effect without %s", route.LabelPort, route.Label)}
 	}
-	return []string{fmt.Sprintf("label %s has no effect without %s", route.LabelPort, route.Label)}
+	for _, labels := range []map[string]string{spec.Labels, ofTasks} {
+		warnings = append(warnings, labelWarnings(labels, func(name string) string {
+			if labels[name] != "" || !resemblesRoute(name, routes) {
+				return ""
+			}
+			return "if it is another host for " + route.Label + ", put the whole list in quotes"
+		})...)
+	}
+	return warnings
+}
+
+// resemblesRoute reports whether a name is a host in the top-level domain of some routes. Between braces, YAML
+// makes a key of what follows a comma.
+func resemblesRoute(name string, routes []route.Route) bool {
+	parsed, err := route.Parse(name)
+	return err == nil && slices.ContainsFunc(routes, func(r route.Route) bool {
+		return path.Ext(r.Host) != "" && path.Ext(r.Host) == path.Ext(parsed[0].Host)
+	})
 }
 
 // admitRoutes checks the routes and the ports of a spec against its networks, the nodes and the other services.
@@ -107,10 +133,47 @@ func (c *Change) admitRoutes() error {
 		return nil
 	}
 	err := cmp.Or(c.checkRouteNetworks(), c.checkGateways())
-	if taken := route.CheckFree(c.storedLabels(), c.spec.Labels, c.otherServices); err == nil && taken != nil {
-		err = about(route.Label, fault.Conflict("%v", taken))
+	if taken := route.FindTaken(c.storedLabels(), c.spec.Labels, c.otherServices); err == nil && taken != nil {
+		err = about(route.Label, fault.Conflict("%v: %s", taken, c.adviseFreeing(taken.Holder)))
 	}
 	return inStack(c.spec, under(keyContainerLabels, err))
+}
+
+// adviseFreeing says how a service gives up its route.
+func (c *Change) adviseFreeing(holder string) string {
+	stack, stored := c.spec.Labels[dockerlabel.Stack], c.request.stored(holder)
+	isOrphan := c.request.isDeploy && !c.request.deploys(holder) && stored != nil && stacks.Of(&stored.Spec) == stack
+	switch {
+	case isOrphan && facts.OfCompose(c.spec.Labels):
+		return "if this service takes its place, deploy with --remove-orphans"
+	case isOrphan:
+		return "if this service takes its place, deploy with --prune"
+	}
+	return "remove it there first, or choose another host or path"
+}
+
+func (r *Request) deploys(name string) bool {
+	return slices.ContainsFunc(r.stack.Services, func(s swarm.ServiceSpec) bool { return s.Name == name })
+}
+
+// checkRouteMove refuses to take a route from a service that stays, for tasks that have yet to prove themselves. The
+// route moves at once, and no rollback of this service would return it.
+func (c *Change) checkRouteMove() error {
+	if purpose := c.request.purpose; purpose != Write && purpose != DryRun {
+		return nil
+	}
+	taken := route.FindTaken(c.storedLabels(), c.spec.Labels, func(yield func(string, map[string]string) bool) {
+		for _, s := range c.request.stack.Services {
+			if stored := c.request.stored(s.Name); stored != nil && s.Name != c.spec.Name && !yield(s.Name, stored.Spec.Annotations.Labels) {
+				return
+			}
+		}
+	})
+	if taken == nil || c.Current != nil && !c.startsRollout() {
+		return nil
+	}
+	return inStack(c.spec, under(keyContainerLabels, about(route.Label, fault.Conflict(
+		"%v, and would be down if the new tasks of this one failed: deploy this service under another host first, and then move the route", taken))))
 }
 
 func (c *Change) storedLabels() map[string]string {
@@ -134,7 +197,7 @@ func (c *Change) otherServices(yield func(string, map[string]string) bool) {
 	}
 	for _, s := range objects.Services(c.k.Cluster) {
 		name := s.Spec.Annotations.Name
-		replaced := slices.Contains(stack.Remove, name) || slices.ContainsFunc(stack.Services, func(s swarm.ServiceSpec) bool { return s.Name == name })
+		replaced := slices.Contains(stack.Remove, name) || c.request.deploys(name)
 		if !replaced && !yield(name, s.Spec.Annotations.Labels) {
 			return
 		}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/moby/swarmkit/v2/api"
@@ -54,6 +55,13 @@ func TestRouteLabelsInEitherPlace(t *testing.T) {
 		if status, body := f.updateSite(t, id, siteSpec("web", shopRoute, `"satl.route": "new.test"`, "")); status != 200 || f.service(t, id).Spec.Labels[route.Label] != "new.test" {
 			t.Errorf("status %d, %s, labels %v", status, body, f.service(t, id).Spec.Labels)
 		}
+	}
+}
+
+func TestHostCutOffByYAML(t *testing.T) {
+	_, warnings := newFixture(t).create(t, siteSpec("web", "", shopRoute+`, "www.shop.test": "", "com.example.flag": ""`, ""))
+	if len(warnings) != 1 || !strings.Contains(warnings[0], `"www.shop.test" has no effect: if it is another host`) {
+		t.Errorf("warnings: %q", warnings)
 	}
 }
 
@@ -147,5 +155,6 @@ func TestCommandsWaitForGateways(t *testing.T) {
 func TestCertificateSecretIsChecked(t *testing.T) {
 	f := newFixture(t)
 	f.refused(t, 400, "must hold a certificate, its chain and its key", "POST", "/secrets/create", `{"Name": "tls", "Labels": {"satl.route.certificate": "true"}, "Data": "aGk="}`)
+	f.refused(t, 400, "did you mean satl.route.certificate?", "POST", "/secrets/create", `{"Name": "tls", "Labels": {"satl.route.certficate": "true"}, "Data": "aGk="}`)
 	f.refused(t, 404, "no CA for routes yet", "GET", "/satl/v1/routing/ca", "")
 }

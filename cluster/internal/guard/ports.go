@@ -23,15 +23,15 @@ func checkClaims(old *api.Service, spec *api.ServiceSpec, services iter.Seq[*api
 
 func checkRoutes(old *api.Service, spec *api.ServiceSpec, services iter.Seq[*api.Service]) error {
 	old = cmp.Or(old, &api.Service{})
-	err := route.CheckFree(old.Spec.Annotations.Labels, spec.Annotations.Labels, func(yield func(string, map[string]string) bool) {
+	taken := route.FindTaken(old.Spec.Annotations.Labels, spec.Annotations.Labels, func(yield func(string, map[string]string) bool) {
 		for other := range services {
 			if other.ID != old.ID && !yield(other.Spec.Annotations.Name, other.Spec.Annotations.Labels) {
 				return
 			}
 		}
 	})
-	if err != nil {
-		return status.Error(codes.InvalidArgument, err.Error())
+	if taken != nil {
+		return status.Error(codes.InvalidArgument, taken.String())
 	}
 	return nil
 }

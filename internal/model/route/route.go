@@ -91,9 +91,19 @@ func FirstHost(labels map[string]string) string {
 	return ""
 }
 
-// CheckFree returns an error if a service gains a route that another one has. before and after are its labels, and
-// others yields the names and the labels of all other services.
-func CheckFree(before, after map[string]string, others iter.Seq2[string, map[string]string]) error {
+// Taken is a route that a service cannot have, because another one does.
+type Taken struct {
+	Route  Route
+	Holder string
+}
+
+func (t Taken) String() string {
+	return fmt.Sprintf("route %s belongs to service %s", t.Route, t.Holder)
+}
+
+// FindTaken returns a route that a service gains although another one has it, or nil. before and after are its labels,
+// and others yields the names and the labels of all other services.
+func FindTaken(before, after map[string]string, others iter.Seq2[string, map[string]string]) *Taken {
 	had := Of(before)
 	gained := slices.DeleteFunc(Of(after), func(r Route) bool { return slices.ContainsFunc(had, r.Overlaps) })
 	if len(gained) == 0 {
@@ -102,7 +112,7 @@ func CheckFree(before, after map[string]string, others iter.Seq2[string, map[str
 	for name, labels := range others {
 		for _, r := range Of(labels) {
 			if slices.ContainsFunc(gained, r.Overlaps) {
-				return fmt.Errorf("route %s belongs to service %s: remove it there first, or choose another host or path", r, name)
+				return &Taken{r, name}
 			}
 		}
 	}

@@ -85,7 +85,7 @@ func TestCovers(t *testing.T) {
 	}
 }
 
-func TestCheckFree(t *testing.T) {
+func TestFindTaken(t *testing.T) {
 	others := maps.All(map[string]map[string]string{"shop": {Label: "a.test b.test/api"}, "old": {Label: "c.test *"}, "db": nil})
 	for _, c := range []struct{ before, after, want string }{
 		{"", "", "<nil>"},
@@ -94,9 +94,9 @@ func TestCheckFree(t *testing.T) {
 		{"d.test", "b.test/api/", "route https://b.test/api belongs to service shop"},
 		{"a.test", "a.test d.test", "<nil>"}, // a conflict that exists must not block other changes
 	} {
-		err := CheckFree(map[string]string{Label: c.before}, map[string]string{Label: c.after}, others)
-		if !strings.HasPrefix(fmt.Sprint(err), c.want) {
-			t.Errorf("from %q to %q: %v, want %s", c.before, c.after, err, c.want)
+		taken := FindTaken(map[string]string{Label: c.before}, map[string]string{Label: c.after}, others)
+		if !strings.HasPrefix(fmt.Sprint(taken), c.want) {
+			t.Errorf("from %q to %q: %v, want %s", c.before, c.after, taken, c.want)
 		}
 	}
 }

@@ -22,7 +22,7 @@ func keepRoutesIfTaken(s *snapshot.Snapshot, next *api.ServiceSpec) {
 			}
 		}
 	}
-	if s.Tx == nil || route.CheckFree(present, next.Annotations.Labels, others) == nil {
+	if s.Tx == nil || route.FindTaken(present, next.Annotations.Labels, others) == nil {
 		return
 	}
 	labels := maps.Clone(next.Annotations.Labels)

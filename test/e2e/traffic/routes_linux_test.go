@@ -228,6 +228,38 @@ func TestRouteOfASite(t *testing.T) {
 	harness.Eventually(t, time.Minute, "the gateway ends", func() bool { return s.gateways(0) == nil })
 }
 
+func TestRouteMovesOnlyToTasksThatServe(t *testing.T) {
+	harness.Parallel(t)
+	s := newRoutedSite(t, 1)
+	up := func(code int, web, api string, flags ...string) string {
+		t.Helper()
+		text := "services:\n  api: {image: 'app:1', " + api + ", deploy: {" + briefWindow + "}}\n"
+		if web != "" {
+			text += "  web: {image: 'app:1', " + web + ", deploy: {" + briefWindow + "}}\n"
+		}
+		harness.WriteFile(t, s.file, text)
+		out, got := s.Nodes[0].Satl(append([]string{"compose", "-f", s.file, "-p", "shop", "up", "--resolve-image", "never"}, flags...)...)
+		if got != code {
+			t.Fatalf("exit code %d, want %d\n%s", got, code, out)
+		}
+		return out
+	}
+	const shop, next = "http://shop.test", "http://next.test"
+	up(0, webAt(shop, "web"), webAt(next, "api"))
+	s.loseNothing("move", getAndPOST, shop, func(func()) {
+		if out := up(1, webAt(next, "web"), webAt(shop, "unproven")); !strings.Contains(out, "would be down if the new tasks of this one failed") {
+			t.Errorf("the refusal gives no reason:\n%s", out)
+		}
+		if out := up(1, "", webAt(shop, "api")); !strings.Contains(out, "--remove-orphans") {
+			t.Errorf("the refusal gives no next step:\n%s", out)
+		}
+		s.expect(0, shop+"/release", "web")
+		up(0, webAt(next, "web"), webAt(shop, "api"))
+	})
+	s.expect(0, shop+"/release", "api")
+	s.expect(0, next+"/release", "web")
+}
+
 func TestRouteLosesNoRequestToAFault(t *testing.T) {
 	harness.Parallel(t)
 	s := newRoutedSite(t, 1)
@@ -307,6 +339,7 @@ func TestGatewayLeavesAPortToItsNeighbour(t *testing.T) {
 
 	d.Remove("neighbour")
 	s.awaitStatus("shop_web", "shop_web: healthy")
+	s.up("shop", webAt("http://shop.test", "1")+", deploy: {"+briefWindow+"}")
 	s.expect(0, "http://shop.test/release", "1")
 }
 
@@ -315,7 +348,7 @@ func TestRouteNeedsOnePort(t *testing.T) {
 	s := newRoutedSite(t, 1)
 	d := s.Nodes[0]
 	d.ExpectSatl(0, "", "service create -d --name two --route http://two.test app:1 /app -addr :8080 -proxied :9090 -release two")
-	d.ExpectSatl(0, "", "service create --name one --route http://one.test --update-monitor 1s app:1 /app -addr :3000 -release one")
+	d.ExpectSatl(0, "", "service create --name one --route http://one.test --route http://uno.test --update-monitor 1s app:1 /app -addr :3000 -release one")
 	s.expect(0, "http://one.test/release", "one")
 	s.awaitStatus("two", "listens on 8080, 9090, and nothing says which")
 	d.ExpectSatl(0, "", "service update --route-port 8080 --update-monitor 1s two")
