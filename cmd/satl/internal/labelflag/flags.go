@@ -55,7 +55,7 @@ func (f Flag) AddTo(cmd *cobra.Command, value *Value) {
 // ServiceFlags are the label flags of services.
 var ServiceFlags = withReadyFlags([]Flag{
 	Policy,
-	{Name: "route", Label: route.Label, Service: true, value: "list", usage: "Serve the service under these host names, each as [http://]HOST[/PATH], separated by commas"},
+	{Name: "route", Label: route.Label, Service: true, value: listType, usage: "Serve the service under these host names, each as [http://]HOST[/PATH], separated by commas"},
 	{Name: "route-port", Label: route.LabelPort, value: "port", usage: "Container port for --route (default: that of the probe, or the only one that the image exposes or the task listens on)"},
 	{Name: "health-http", Label: labelHTTP, kind: true, value: "path", usage: "Probe by HTTP: GET this path, such as /health"},
 	{Name: "health-port", Label: labelHTTP + ".port", value: "port", usage: "Container port for --health-http or --health-https (default: that of the route, or the target of the first published port)"},
@@ -108,8 +108,17 @@ type Value struct{ Text, TypeName string }
 
 func (v *Value) String() string { return v.Text }
 
+// listType is the type of a flag that may be repeated.
+const listType = "list"
+
 // Set implements pflag.Value.
-func (v *Value) Set(text string) error { v.Text = text; return nil }
+func (v *Value) Set(text string) error {
+	if v.TypeName == listType && v.Text != "" {
+		text = v.Text + "," + text
+	}
+	v.Text = text
+	return nil
+}
 
 // Type implements pflag.Value.
 func (v *Value) Type() string { return v.TypeName }
