@@ -290,7 +290,7 @@ func Overdue(t *api.Task, limit time.Duration) string {
 	}
 	ports := condition.Of(t).Ports
 	if ports != nil && len(ports.Closed) > 0 && t.Status.Err == "" {
-		return fmt.Sprintf("it does not listen on port %d after %s", ports.Closed[0].Target, ShortDuration(limit))
+		return ports.Closed[0].Lack() + " after " + ShortDuration(limit)
 	}
 	if detail := cmp.Or(t.Status.Err, t.Status.Message); detail != "" {
 		text += ": " + detail

@@ -142,7 +142,7 @@ func lastStep(in *Input, t *api.Task) *problem.Problem {
 		return placement(in, t)
 	case t.Status.GetContainer() == nil || t.Status.GetContainer().ContainerID == "":
 		return in.has(problem.NeverPrepared.With(given{Node: in.Host(t.NodeID)}))
-	case ports != nil && len(ports.Closed) > 0 && len(ports.Instead) > 0:
+	case ports.HasRoute(), ports != nil && len(ports.Closed) > 0 && len(ports.Instead) > 0:
 		return closedPort(in, t)
 	case ports != nil && len(ports.Closed) > 0:
 		return in.has(problem.NeverListened.With(given{Port: ports.Closed[0].Target}))

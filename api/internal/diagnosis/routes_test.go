@@ -69,7 +69,7 @@ func TestRoutes(t *testing.T) {
 		{"down: its route leads to port 80, where nothing listens; the task listens on 3000", closedAt(80, condition.Nowhere, 3000)},
 		{"down: its route leads to port 80, where the task listens only on its loopback", closedAt(80, condition.Loopback)},
 		{"down: the task listens on 3000, 9090, and nothing says which of them its route leads to", closedAt(0, condition.Nowhere, 3000, 9090)},
-		{"down: the task listens on no port that its route could lead to", closedAt(0, condition.Nowhere)},
+		{"down: the task listens on no port outside its loopback, so its route leads nowhere", closedAt(0, condition.Nowhere)},
 		{"down: has exited with code 0 and is not restarted, so nothing serves its routes", func(_ *world, t *api.Task) {
 			t.Spec.Restart, t.Status.State = &api.RestartPolicy{Condition: api.RestartOnFailure}, api.TaskStateCompleted
 		}},

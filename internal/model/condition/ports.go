@@ -3,6 +3,7 @@
 package condition
 
 import (
+	"fmt"
 	"slices"
 	"time"
 )
@@ -35,6 +36,14 @@ type ClosedPort struct {
 
 // OfRoute reports whether it is the port of a route. Its target is then 0 if the task's node cannot tell which that is.
 func (c ClosedPort) OfRoute() bool { return c.Published == 0 }
+
+// Lack says what the task fails to do, as the cause of a failed rollout.
+func (c ClosedPort) Lack() string {
+	if c.Target == 0 {
+		return "it has no single open port for its route"
+	}
+	return fmt.Sprint("it does not listen on port ", c.Target)
+}
 
 // Binding is where a task listens on a port that is closed to clients.
 type Binding int

@@ -133,7 +133,7 @@ func (s Sight) judge() Outcome {
 	case d.State.Broken() && s.keepsCompleting():
 		return Outcome{Result: satl.ResultFailed, Text: "it does not keep running"}
 	case d.Problem.Kind == satl.PortClosed && d.Serving < d.Desired:
-		progress.Text += ", waiting for a published port to open"
+		progress.Text += ", waiting for its port to open"
 		return progress
 	}
 	if s.stopsSurplus(desired) {

@@ -4,7 +4,6 @@ package rollout
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -118,7 +117,7 @@ func closedPort(s *snapshot.Snapshot) string {
 			due = loop.Later(due, since.Add(slowestStart))
 		}
 		if s.Reached(due) {
-			return fmt.Sprintf("it does not listen on port %d", ports.Closed[0].Target)
+			return ports.Closed[0].Lack()
 		}
 	}
 	return ""

@@ -19,7 +19,7 @@ var (
 	ProbePortUnclear  = Statement{reason: "probe-port-unclear", class: satl.ProbePort, key: "labels", cause: "the task listens on {ports}, and nothing says which of them its route and its probe lead to"}
 
 	RouteWithoutServer = Statement{
-		reason: "route-no-server", class: satl.PortClosed, key: "labels", cause: "the task listens on no port that its route could lead to",
+		reason: "route-no-server", class: satl.PortClosed, key: "labels", cause: "the task listens on no port outside its loopback, so its route leads nowhere",
 		try: listenOnAll + ". If it opens its port late, give the service a probe.",
 	}
 
