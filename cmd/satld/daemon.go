@@ -345,7 +345,7 @@ func (d *daemon) openAPI() {
 		Logger:       d.log,
 	})
 	d.ports = &porthealth.Checker{OutOfService: d.exec.OutOfService, Endpoints: d.portEndpoints}
-	d.shutdown = &shutdown.Node{Containers: d.exec, Cluster: c, Connections: d.openConnections, Log: d.log}
+	d.shutdown = &shutdown.Node{Containers: d.exec, Cluster: c, Connections: d.openConnections, StopGateway: d.gateway.ShutDown, Log: d.log}
 	s := &served{networks: networkops.New(c, d.networks, d.exec, d.cfg.NetworkName, d.log), copier: imagecopy.New(c, d.log)}
 	volumes := &volumeops.Catalog{Cluster: c, Volumes: d.volumes, Containers: d.exec, NodeName: d.hostname, Log: d.log}
 	s.Server = api.New(api.Config{

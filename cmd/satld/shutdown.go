@@ -95,9 +95,7 @@ func (d *daemon) shutDown(ctx context.Context, r shutdown.Request) error {
 	if err := d.systemd.extend(ctx, limits.Timeout+10*time.Second); err != nil {
 		d.log.Warn("cannot ask systemd for time to shut down", "err", err)
 	}
-	err := d.shutdown.Run(ctx, limits)
-	// It has served with the tasks of other nodes until now, and finishes the requests that it has.
-	return errors.Join(err, d.gateway.ShutDown(ctx))
+	return d.shutdown.Run(ctx, limits)
 }
 
 // shutdownSteps has the names of the stages in the API.

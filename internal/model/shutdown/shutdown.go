@@ -83,6 +83,8 @@ type Node struct {
 	Cluster    Cluster
 	// Connections counts the open connections through published ports.
 	Connections func(ctx context.Context) (int, error)
+	// StopGateway ends the gateway after its last requests. It may be nil.
+	StopGateway func(ctx context.Context) error
 	Log         *slog.Logger
 
 	step  atomic.Pointer[Step]
@@ -134,11 +136,13 @@ func (n *Node) run(ctx context.Context, l Limits) error {
 	err := n.Containers.StopAll(ctx, begun.Add(l.Timeout))
 
 	n.enter(Connections, loop.Earliest(begun.Add(l.Timeout), time.Now().Add(connectionLimit)))
-	closed := loop.Go(func() { n.awaitConnections(ctx) })
+	var closing sync.WaitGroup
+	closing.Go(func() { n.awaitConnections(ctx) })
+	closing.Go(func() { n.stopGateway(ctx) }) // it has served with the tasks of other nodes until now
 	report, cancelReport := context.WithTimeout(ctx, reportLimit)
 	defer cancelReport()
 	n.Containers.AwaitReported(report)
-	<-closed
+	closing.Wait()
 	n.handOver(ctx) // another manager that shuts down may have chosen this one
 	if err != nil {
 		n.Log.Error("shutdown incomplete", "took", time.Since(begun).String(), "err", err)
@@ -173,5 +177,14 @@ func (n *Node) awaitConnections(ctx context.Context) {
 			n.Log.Warn("forwarded connections still open; continuing", "connections", open)
 			return
 		}
+	}
+}
+
+func (n *Node) stopGateway(ctx context.Context) {
+	if n.StopGateway == nil {
+		return
+	}
+	if err := n.StopGateway(ctx); err != nil {
+		n.Log.Warn("gateway still has requests; continuing", "err", err)
 	}
 }

@@ -64,14 +64,19 @@ func TestSteps(t *testing.T) {
 			n := &Node{Containers: f, Cluster: f, Log: slog.New(slog.DiscardHandler), Connections: func(context.Context) (int, error) {
 				return int(max(c.connections-time.Since(f.begun), 0)), nil
 			}}
+			afterStop := false
+			n.StopGateway = func(context.Context) error {
+				afterStop = n.Step().Stage == Connections
+				return nil
+			}
 			// The first client leaves, and the second gets the outcome of the same shutdown.
 			gone, leave := context.WithCancel(t.Context())
 			left := loop.Go(func() { _ = n.Run(gone, c.limits) })
 			synctest.Wait()
 			leave()
 			<-left
-			if err := n.Run(t.Context(), Limits{}); errors.Is(err, errStuck) != c.hangs {
-				t.Errorf("%s: got %v", c.name, err)
+			if err := n.Run(t.Context(), Limits{}); errors.Is(err, errStuck) != c.hangs || !afterStop {
+				t.Errorf("%s: got %v; the gateway has outlasted the containers: %t", c.name, err, afterStop)
 			}
 			if got, want := strings.Join(f.steps, ", "), "503, hand over 0s, announce, "+c.want; got != want {
 				t.Errorf("%s:\ngot  %s\nwant %s", c.name, got, want)

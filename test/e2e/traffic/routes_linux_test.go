@@ -322,6 +322,9 @@ func TestGatewayOutlivesItsDaemon(t *testing.T) {
 	})
 	harness.Signal(t, s.gateways(0)[0], syscall.SIGKILL)
 	s.expect(0, "https://shop.test/release", "1") // the daemon has kept the socket, so the connection waits
+
+	d.Shutdown("--shutdown-notice", "0s")
+	harness.Eventually(t, time.Minute, "the gateway ends", func() bool { return s.gateways(0) == nil })
 }
 
 func TestGatewayLeavesAPortToItsNeighbour(t *testing.T) {
