@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: Pebble reaches the nodes through a relay into their network namespaces.
+
 package cluster
 
 import (

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-2-Clause
 
+// Only on Linux: it finds the gateway and its user in /proc.
+
 package traffic
 
 import (
