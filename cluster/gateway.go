@@ -59,7 +59,8 @@ func (m *membership) awaitChallenges(ctx context.Context, r route.Route) error {
 	defer cancel()
 	var all sync.WaitGroup
 	var answers atomic.Bool
-	for _, n := range otherNodes(m.store, m.id.NodeID(), func(s api.NodeStatus) bool { return s.State == api.NodeStatus_READY }) {
+	mayAnswer := func(s api.NodeStatus) bool { return s.State != api.NodeStatus_DOWN } // after an election, none is READY at first
+	for _, n := range otherNodes(m.store, m.id.NodeID(), mayAnswer) {
 		all.Go(func() {
 			if m.conns.CallNode(ctx, n.NodeID, n.Addr, rpc.CallAwaitChallenges, r, nil) == nil {
 				answers.Store(true)
