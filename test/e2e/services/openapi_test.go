@@ -32,7 +32,9 @@ func TestOpenAPI(t *testing.T) {
 	for _, list := range []string{"status", "incidents", "availability", "notifications", "apps", "volumes"} {
 		manager.call(200, "GET /"+list, "") // an empty list may be null
 	}
+	manager.call(404, "GET /routing/ca", "")
 	manager.callServices()
+	manager.await("GET /routing/ca", "", "BEGIN CERTIFICATE")
 	manager.callStacks()
 	manager.callChecks()
 	manager.callNotifications("http://" + s.Addr(0) + ":8080/") // of the service web
@@ -146,7 +148,7 @@ func (a checkedAPI) callServices() {
 		{"crashing", "--restart-max-attempts 1 --restart-delay 0s app:1 false", `"Exhausted":true`},
 		{"typo", "--restart-condition none app:1 /nosuch", `"State":"down"`},
 		{"unplaced", "--constraint node.labels.zone==none app:1 /app", `"Kind":"constraint"`},
-		{"idle", "--replicas 0 app:1", `"State":"healthy"`},
+		{"idle", "--replicas 0 --route idle.test app:1", `"State":"healthy"`},
 		{"job", "--mode replicated-job app:1 true", `"State":"healthy"`},
 		{"agent", "--mode global --mount source=cache,target=/cache app:1 /app", `"State":"healthy"`},
 	}
