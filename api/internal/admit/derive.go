@@ -221,11 +221,13 @@ func shortenTimes(spec *swarm.ServiceSpec) (shortened policy.Settings) {
 }
 
 // storedLabels returns the labels of the service to update, or nil.
-func (t derivation) storedLabels() map[string]string {
-	if t.current == nil {
+func (t derivation) storedLabels() map[string]string { return labelsOrNil(t.current) }
+
+func labelsOrNil(s *api.Service) map[string]string {
+	if s == nil {
 		return nil
 	}
-	return t.current.Spec.Annotations.Labels
+	return s.Spec.Annotations.Labels
 }
 
 // storedSpec returns the spec of the service to update, or nil.

@@ -14,13 +14,18 @@ import (
 	"satld/internal/model/facts"
 )
 
+// onlyInternal reports whether all networks of a service are known to be internal.
+func onlyInternal(spec *swarm.ServiceSpec, attachments []attachment) bool {
+	hasWayOut := func(at attachment) bool { return !at.stored.Spec.Internal }
+	allKnown := len(attachments) == len(spec.TaskTemplate.Networks)
+	return len(attachments) > 0 && allKnown && !slices.ContainsFunc(attachments, hasWayOut)
+}
+
 // internalPorts applies Docker's rules to the ports of a service whose networks are all internal. Compose publishes
 // none of them, and neither does Swarm in mode host. But a port in mode ingress adds the ingress network, which is
 // not internal, and then all ports answer.
 func internalPorts(spec *swarm.ServiceSpec, attachments []attachment) Warnings {
-	hasWayOut := func(at attachment) bool { return !at.stored.Spec.Internal }
-	allKnown := len(attachments) == len(spec.TaskTemplate.Networks)
-	if len(attachments) == 0 || !allKnown || slices.ContainsFunc(attachments, hasWayOut) || spec.EndpointSpec == nil {
+	if !onlyInternal(spec, attachments) || spec.EndpointSpec == nil {
 		return nil
 	}
 	usesIngress := slices.ContainsFunc(spec.EndpointSpec.Ports, func(p swarm.PortConfig) bool { return p.PublishMode != swarm.PortConfigPublishModeHost })

@@ -133,7 +133,7 @@ func (c *Change) admitRoutes() error {
 		return nil
 	}
 	err := cmp.Or(c.checkRouteNetworks(), c.checkGateways())
-	if taken := route.FindTaken(c.storedLabels(), c.spec.Labels, c.otherServices); err == nil && taken != nil {
+	if taken := route.FindTaken(labelsOrNil(c.Current), c.spec.Labels, c.otherServices); err == nil && taken != nil {
 		err = about(route.Label, fault.Conflict("%v: %s", taken, c.adviseFreeing(taken.Holder)))
 	}
 	return inStack(c.spec, under(keyContainerLabels, err))
@@ -162,7 +162,7 @@ func (c *Change) checkRouteMove() error {
 	if purpose := c.request.purpose; purpose != Write && purpose != DryRun {
 		return nil
 	}
-	taken := route.FindTaken(c.storedLabels(), c.spec.Labels, func(yield func(string, map[string]string) bool) {
+	taken := route.FindTaken(labelsOrNil(c.Current), c.spec.Labels, func(yield func(string, map[string]string) bool) {
 		for _, s := range c.request.stack.Services {
 			if stored := c.request.stored(s.Name); stored != nil && s.Name != c.spec.Name && !yield(s.Name, stored.Spec.Annotations.Labels) {
 				return
@@ -174,13 +174,6 @@ func (c *Change) checkRouteMove() error {
 	}
 	return inStack(c.spec, under(keyContainerLabels, about(route.Label, fault.Conflict(
 		"%v, and would be down if the new tasks of this one failed: deploy this service under another host first, and then move the route", taken))))
-}
-
-func (c *Change) storedLabels() map[string]string {
-	if c.Current == nil {
-		return nil
-	}
-	return c.Current.Spec.Annotations.Labels
 }
 
 // otherServices yields the names and labels of the other services, as they will be after the request.
@@ -211,11 +204,10 @@ func (c *Change) checkRouteNetworks() error {
 	}
 	attachments := c.request.attachmentsOf(c.spec)
 	onLAN := func(at attachment) bool { return at.settings.OnLAN() }
-	open := func(at attachment) bool { return !at.stored.Spec.Internal }
 	switch {
 	case slices.ContainsFunc(attachments, onLAN):
 		return errLabel(route.Label, "cannot be used in a network of driver macvlan, where clients reach tasks at their own addresses")
-	case len(attachments) > 0 && len(attachments) == len(c.spec.TaskTemplate.Networks) && !slices.ContainsFunc(attachments, open):
+	case onlyInternal(c.spec, attachments):
 		return errLabel(route.Label, "would open a service whose networks are all internal: also put it into a network that is not")
 	}
 	return nil
@@ -223,7 +215,7 @@ func (c *Change) checkRouteNetworks() error {
 
 // checkGateways refuses a first route while a node would ignore it, or no node would serve it.
 func (c *Change) checkGateways() error {
-	if route.In(c.storedLabels()) {
+	if route.In(labelsOrNil(c.Current)) {
 		return nil
 	}
 	nodes, off := objects.Nodes(c.k.Cluster), 0
@@ -246,9 +238,10 @@ func (c *Change) checkGatewayPorts() error {
 	if c.spec.EndpointSpec == nil {
 		return nil
 	}
+	ofGateways := c.gatewayPorts()
 	for _, p := range c.spec.EndpointSpec.Ports {
 		isTCP := p.Protocol == "" || p.Protocol == swarm.PortConfigProtocolTCP
-		if !isTCP || len(portaddr.Singles(&api.PortConfig{Name: p.Name})) > 0 || !c.isGatewayPort(p.PublishedPort) || c.publishesAlready(p.PublishedPort) {
+		if !isTCP || len(portaddr.Singles(&api.PortConfig{Name: p.Name})) > 0 || !ofGateways[fmt.Sprint(p.PublishedPort)] || c.publishesAlready(p.PublishedPort) {
 			continue
 		}
 		if name := c.routedService(); name != "" {
@@ -259,10 +252,14 @@ func (c *Change) checkGatewayPorts() error {
 	return nil
 }
 
-func (c *Change) isGatewayPort(port uint32) bool {
-	return slices.ContainsFunc(objects.Nodes(c.k.Cluster), func(n *api.Node) bool {
-		return slices.Contains(strings.Fields(swarmspec.EngineLabel(n, route.EngineLabel)), fmt.Sprint(port))
-	})
+func (c *Change) gatewayPorts() map[string]bool {
+	ports := make(map[string]bool)
+	for _, n := range objects.Nodes(c.k.Cluster) {
+		for port := range strings.FieldsSeq(swarmspec.EngineLabel(n, route.EngineLabel)) {
+			ports[port] = true
+		}
+	}
+	return ports
 }
 
 func (c *Change) publishesAlready(port uint32) bool {
@@ -285,7 +282,7 @@ func (c *Change) routedService() string {
 
 // reachFromOtherNodes has the tasks of a service replaced if it gets its first route, and other nodes could not reach them.
 func (c *Change) reachFromOtherNodes() {
-	if c.Current == nil || route.In(c.storedLabels()) || !route.In(c.spec.Labels) || len(objects.Nodes(c.k.Cluster)) < 2 {
+	if c.Current == nil || route.In(labelsOrNil(c.Current)) || !route.In(c.spec.Labels) || len(objects.Nodes(c.k.Cluster)) < 2 {
 		return
 	}
 	var local bool

@@ -126,7 +126,7 @@ func (r *Request) checkAsLeader() error {
 	for _, s := range objects.Services(r.k.Cluster) {
 		name := s.Spec.Annotations.Name
 		switch {
-		case slices.Contains(r.stack.Remove, name), slices.ContainsFunc(r.Changes, func(c *Change) bool { return c.spec.Name == name }):
+		case slices.Contains(r.stack.Remove, name), r.deploys(name):
 		case s.Endpoint != nil: // with the ports that the cluster picked
 			ports.Add(name, s.Endpoint.Ports...)
 		case s.Spec.Endpoint != nil:

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"satld/internal/model/portaddr"
-	"satld/internal/model/route"
+	"satld/swarmspec"
 )
 
 // checkClaims refuses a spec with a port or a route of another service. old is nil for a new service.
@@ -22,15 +22,7 @@ func checkClaims(old *api.Service, spec *api.ServiceSpec, services iter.Seq[*api
 }
 
 func checkRoutes(old *api.Service, spec *api.ServiceSpec, services iter.Seq[*api.Service]) error {
-	old = cmp.Or(old, &api.Service{})
-	taken := route.FindTaken(old.Spec.Annotations.Labels, spec.Annotations.Labels, func(yield func(string, map[string]string) bool) {
-		for other := range services {
-			if other.ID != old.ID && !yield(other.Spec.Annotations.Name, other.Spec.Annotations.Labels) {
-				return
-			}
-		}
-	})
-	if taken != nil {
+	if taken := swarmspec.TakenRoute(cmp.Or(old, &api.Service{}), spec, services); taken != nil {
 		return status.Error(codes.InvalidArgument, taken.String())
 	}
 	return nil
