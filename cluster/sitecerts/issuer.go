@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net/http"
 	"reflect"
 	"slices"
 	"sync"
@@ -42,8 +41,7 @@ const (
 // Config configures an Issuer.
 type Config struct {
 	Store     *store.MemoryStore
-	Directory string       // the URL of the ACME CA, or "" for none
-	Client    *http.Client // for that CA; nil selects the default one
+	Directory string // the URL of the ACME CA, or "" for none
 	// AwaitChallenges waits until the gateways answer the challenges for the host of a route, or returns why none does.
 	AwaitChallenges func(context.Context, route.Route) error
 	Log             *slog.Logger
@@ -65,7 +63,7 @@ type Issuer struct {
 // NewIssuer returns an issuer for one term of a leader.
 func NewIssuer(cfg Config) *Issuer {
 	return &Issuer{
-		cfg: cfg, obtain: newACME(cfg.Directory, cfg.Client).obtain, period: passPeriod,
+		cfg: cfg, obtain: newACME(cfg.Directory).obtain, period: passPeriod,
 		ordering: make(map[string]bool), ended: make(chan string, parallelOrders),
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -37,9 +36,9 @@ type acmeCA struct {
 	account acme.Account // it has a location once the CA knows it
 }
 
-func newACME(directory string, client *http.Client) *acmeCA {
+func newACME(directory string) *acmeCA {
 	return &acmeCA{client: acmez.Client{
-		Client:           &acme.Client{Directory: directory, HTTPClient: client, UserAgent: "satld/" + release.Version},
+		Client:           &acme.Client{Directory: directory, UserAgent: "satld/" + release.Version},
 		ChallengeSolvers: map[string]acmez.Solver{acme.ChallengeTypeHTTP01: answeredByGateways{}},
 	}}
 }

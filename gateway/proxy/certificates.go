@@ -27,7 +27,8 @@ const issuanceWait = 8 * time.Second
 // challengePath is where a CA asks for the answer to an HTTP-01 challenge (RFC 8555, section 8.3).
 const challengePath = "/.well-known/acme-challenge/"
 
-var challengeToken = regexp.MustCompile(`^[\w-]{22,255}$`)
+// challengeToken is compiled late, because the daemon and the shim are the same program, and never need it.
+var challengeToken = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w-]{22,255}$`) })
 
 // certificates has those of the table, by host.
 type certificates struct {
@@ -74,7 +75,7 @@ func (c *certificates) of(host string) certificate {
 // account, so no node has to learn the token. It proves nothing for another account.
 func (c *certificates) answerChallenge(host, path string) string {
 	token, isChallenge := strings.CutPrefix(path, challengePath)
-	if !isChallenge || !challengeToken.MatchString(token) {
+	if !isChallenge || !challengeToken().MatchString(token) {
 		return ""
 	}
 	if thumbprint := c.of(host).thumbprint; thumbprint != "" {
